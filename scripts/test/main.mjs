@@ -47,7 +47,7 @@ async function main(args) {
   const [first, ...rest] = args
   // A single program prints its progress directly, and has no time limit.
   const { search, needs = [], releaseNeeds = [], ...suite } = suites.find(({ name }) => name === first) ?? {}
-  const program = suite.program ?? (/^--(minutes|seed)\b/.test(rest[0]) ? search : undefined)
+  const program = suite.program ?? suite.command ?? (/^--(minutes|seed)\b/.test(rest[0]) ? search : undefined)
   if (program !== undefined && (rest[0] ?? '-').startsWith('-')) {
     const status = build()
     if (status !== 0) return status

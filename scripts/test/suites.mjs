@@ -48,6 +48,7 @@ export const parts = [
  * prefixes again, in the release tier.
  * @property {Record<string, string>} [env] Environment variables for its files, except in a run of the release tier.
  * @property {string} [program] A program of the release tier, instead of test files. It passes if it exits with 0.
+ * @property {string} [command] A program that runs instead of its test files if the suite is named alone.
  * @property {string} [search] A program that runs instead of its test files if `--minutes` or `--seed` follows its name.
  * @property {string[]} [args] The flags of the program when it runs as part of the release tier.
  * @property {'none'} [tier] The program runs only when it is named.
@@ -79,6 +80,15 @@ const namespaces = [debian('nftables', 'nft'), debian('iproute2', 'ip')].map(opt
 
 /** @type {Suite[]} */
 export const suites = [
+  {
+    name: 'partitions',
+    about: 'the property-based test of network partitions; alone, it takes --runs, --seed, --minutes and --mutant',
+    part: 'core',
+    directory: 'sim/properties/',
+    suffixes: [''],
+    command: 'test/sim/properties/main.js',
+    coverage: false,
+  },
   {
     name: 'unit',
     about: 'the quick tier: every module, a real cluster with failover, and a seed of the simulator',

@@ -1,208 +1,258 @@
-// Checks a history using only the clients' calls, responses and their times, without logs or node state. A client
-// relies on the lock from a response that grants or renews it until the guaranteed time has passed on its own clock, or
-// until it sends a release. These intervals alone show which histories are impossible.
-import type { TrackedRead, TrackedCall } from '../world/script.ts'
-import type { Token } from '../../../src/base/ids.ts'
-import type { ClientName } from './schedule.ts'
+// The properties that a user can rely on, each checked from the clients' calls alone. docs/concepts/guarantees.md has their
+// exact conditions. The simulator's internal checks run as well, and usually notice a bug before a client can.
+import { grantsOf, hasSucceeded, holdsOf, includes, resultOf, showsLease, showsSessionEnd } from './history.ts'
+import type { Call, Grant, History, Hold, Probe, Read } from './history.ts'
+import { ttlMs, waitMaxMs } from './schedule.ts'
+import { timeInWords } from './words.ts'
 
-/** One call of a client. `tracked` holds its response and timestamps. */
-export type Call =
-  | { readonly kind: 'ask'; readonly client: ClientName; readonly request: string; readonly tracked: CallTiming }
-  | { readonly kind: 'renewGrant'; readonly client: ClientName; readonly token: Token; readonly tracked: CallTiming }
-  | { readonly kind: 'release'; readonly client: ClientName; readonly token: Token; readonly tracked: CallTiming }
-  | { readonly kind: 'openSession'; readonly client: ClientName; readonly tracked: CallTiming }
-  | { readonly kind: 'renewSession'; readonly client: ClientName; readonly tracked: CallTiming }
-  | { readonly kind: 'read'; readonly tracked: TrackedRead }
+/** How long a majority may take to reconnect and to elect a leader. It leaves room for several split votes. */
+export const electionBoundMs = 10_000
+/** L1: after the election, abandoned requests time out, and the last grant to one of them expires. */
+export const recoveryBoundMs = electionBoundMs + waitMaxMs + ttlMs + 1000
 
-export type CallTiming = Pick<TrackedCall, 'reply' | 'sentAt' | 'repliedAt'>
-
-/** A period in which a client relies on the lock. */
-export interface Belief {
-  readonly client: ClientName
-  readonly token: Token
-  readonly from: number
-  readonly until: number
+/** A history, with what follows from it. */
+interface Evidence extends History {
+  readonly grants: readonly Grant[]
+  readonly holds: readonly Hold[]
 }
 
-interface GrantResponse {
-  readonly client: ClientName
-  readonly request: string
-  readonly token: Token
-  readonly sentAt: number
-  readonly repliedAt: number
+/** A check yields one sentence for each violation. */
+type Check = (evidence: Evidence) => Iterable<string>
+
+export interface Property {
+  readonly statement: string
+  readonly checks: readonly Check[]
 }
 
-/** Describes each violation of S1, S2, S3 or S5. A correct history has none. */
-export function violationsIn(calls: readonly Call[]): readonly string[] {
-  const beliefs = beliefsOf(calls)
-  const grants = grantsOf(calls)
-  return [
-    ...overlaps(beliefs),
-    ...tokensOutOfOrder(calls, grants),
-    ...lateTokens(beliefs, grants),
-    ...lostHolds(calls, beliefs),
-    ...earlyEnds(calls),
-  ]
+export const properties = {
+  exclusion: { statement: 'No two clients hold a lock at once (S1).', checks: [overlappingHolds] },
+  tokens: { statement: 'Fencing tokens only increase (S2).', checks: [reusedTokens, earlierTokens, outdatedHolds] },
+  durability: {
+    statement: 'An acknowledged grant survives until its release or its deadline (S3, S5, S6).',
+    checks: [missedHolds, earlyEnds, releasedHolders],
+  },
+  sessions: { statement: "A session's locks end when the session does.", checks: [survivorsOfSessions] },
+  fairness: {
+    statement: 'Waiters are served in the order of their sequence numbers (L2).',
+    checks: [grantsOutOfOrder, overtakenWaiters, earlierSequences],
+  },
+  minority: { statement: 'While a clean split lasts, the minority grants no new request.', checks: [minorityLeases] },
+  majority: { statement: 'While a clean split lasts, the majority keeps granting (L3).', checks: [stalledMajorities] },
+  recovery: { statement: 'The healed cluster recovers (L1, L3).', checks: [blockedLocks, unansweredCalls] },
+} as const satisfies Record<string, Property>
+
+export interface Violation {
+  readonly property: Property
+  readonly description: string
 }
 
-/** S1: no two clients rely on the lock at the same time. */
-function overlaps(beliefs: readonly Belief[]): string[] {
-  const found: string[] = []
-  for (const [position, a] of beliefs.entries()) {
-    for (const b of beliefs.slice(position + 1)) {
-      if (a.token === b.token || a.from >= b.until || b.from >= a.until) continue
-      found.push(`S1: ${textOf(a)} and ${textOf(b)} at once`)
+/** A correct history has no violations. */
+export function violationsIn(history: History): readonly Violation[] {
+  const evidence = { ...history, grants: grantsOf(history.calls), holds: holdsOf(history.calls) }
+  return Object.values<Property>(properties).flatMap((property) =>
+    property.checks.flatMap((check) => Array.from(check(evidence), (description) => ({ property, description }))),
+  )
+}
+
+// ---- mutual exclusion
+
+function* overlappingHolds({ holds }: Evidence): Iterable<string> {
+  for (const [first, second] of pairsOf(holds)) {
+    if (first.grant === second.grant || first.grant.lock !== second.grant.lock) continue
+    if (first.from < second.until && second.from < first.until) yield `${holdInWords(first)}. ${holdInWords(second)}.`
+  }
+}
+
+// ---- fencing tokens
+
+function* reusedTokens({ grants }: Evidence): Iterable<string> {
+  for (const [first, second] of pairsOf(grants))
+    if (first.token === second.token) yield `${grantInWords(first)}. ${grantInWords(second)}.`
+}
+
+/** A request that is first sent after a token is known gets a greater one, for any lock. */
+function* earlierTokens({ calls, grants }: Evidence): Iterable<string> {
+  for (const [known, later] of pairsOf(grants)) {
+    if (later.token < known.token && known.receivedAt <= firstSentAt(calls, later.requestId))
+      yield `${grantInWords(known)}. ${grantInWords(later)}, although it sent its request afterward.`
+  }
+}
+
+/** When a client starts to rely on a token, no client has received a greater one for that lock. */
+function* outdatedHolds({ holds, grants }: Evidence): Iterable<string> {
+  for (const hold of holds) {
+    const { lock, token } = hold.grant
+    const greater = grants.find((other) => other.lock === lock && other.token > token && other.receivedAt <= hold.from)
+    if (greater !== undefined) yield `${grantInWords(greater)}. ${holdInWords(hold)}.`
+  }
+}
+
+// ---- durability
+
+/** Every read shows the holder for as long as its grant is guaranteed. */
+function* missedHolds({ reads, holds }: Evidence): Iterable<string> {
+  for (const read of reads.filter(hasSucceeded)) {
+    const missed = holds.find((hold) => hold.grant.lock === read.lock && covers(hold, read.tracked))
+    if (missed !== undefined && missed.grant.token !== read.tracked.token)
+      yield `${holdInWords(missed)}. ${readInWords(read)}.`
+  }
+}
+
+/** No client is told that its grant or session has ended before the guaranteed time, unless it has ended it itself. */
+function* earlyEnds({ calls }: Evidence): Iterable<string> {
+  // Without the releases, the holds show that a release within the guaranteed time must find its grant alive.
+  const holds = holdsOf(calls.filter(({ kind }) => kind !== 'release'))
+  for (const call of calls) {
+    const ended = holds.find((hold) => covers(hold, call.tracked) && showsLossOf(call, hold.grant))
+    if (ended !== undefined)
+      yield `${holdInWords(ended)}. At ${timeInWords(call.tracked.repliedAt)}, ${call.node} said that the lease had ended.`
+  }
+}
+
+function showsLossOf(call: Call, { token, session }: Grant): boolean {
+  if ('session' in call && call.session !== null) return call.session === session && showsSessionEnd(call)
+  const result = resultOf(call)
+  if (result?.kind !== 'rejected' || (result.code !== 'token_stale' && result.code !== 'already_released')) return false
+  return result.token === token && result.endedBy !== 'released'
+}
+
+/** An acknowledged release survives too. */
+function* releasedHolders({ calls, reads }: Evidence): Iterable<string> {
+  for (const call of calls) {
+    if (call.kind !== 'release' || resultOf(call)?.kind !== 'released') continue
+    const { repliedAt } = call.tracked
+    const stale = reads.find(({ tracked }) => tracked.token === call.token && tracked.sentAt >= repliedAt)
+    if (stale !== undefined)
+      yield `Client ${call.client} released token ${call.token} at ${timeInWords(repliedAt)}. ${readInWords(stale)}.`
+  }
+}
+
+// ---- sessions
+
+/** Once a client has been told that a session has ended, no read shows a lock of it, and no call of it succeeds. */
+function* survivorsOfSessions({ calls, reads }: Evidence): Iterable<string> {
+  for (const end of calls.filter(showsSessionEnd)) {
+    if (!('session' in end)) continue
+    const endedAt = end.tracked.repliedAt
+    const ending = `The session of client ${end.client} had ended at ${timeInWords(endedAt)}`
+    for (const read of reads) {
+      if (read.tracked.sentAt >= endedAt && read.tracked.session === end.session)
+        yield `${ending}. ${readInWords(read)}, which belongs to that session.`
+    }
+    for (const call of calls) {
+      if (call.tracked.sentAt >= endedAt && 'session' in call && call.session === end.session && showsLease(call))
+        yield `${ending}. ${leaseInWords(call)} in that session.`
     }
   }
-  return found
 }
 
-/** S2: a request that was first sent after a token was known gets a greater token. */
-function tokensOutOfOrder(calls: readonly Call[], grants: readonly GrantResponse[]): string[] {
-  const firstAsked = new Map<string, number>()
-  for (const call of calls) {
-    if (call.kind === 'ask' && !firstAsked.has(call.request)) firstAsked.set(call.request, call.tracked.sentAt)
+// ---- fairness
+
+function* grantsOutOfOrder({ grants }: Evidence): Iterable<string> {
+  for (const [first, second] of pairsOf(grants)) {
+    if (first.lock === second.lock && first.token < second.token !== first.sequence < second.sequence)
+      yield `${grantInWords(first)}, with sequence number ${first.sequence}. ${grantInWords(second)}, with ${second.sequence}.`
   }
-  return grants.flatMap((later) =>
-    grants
-      .filter(
-        ({ repliedAt, request }) => request !== later.request && repliedAt <= (firstAsked.get(later.request) ?? 0),
-      )
-      .filter(({ token }) => token >= later.token)
-      .map(({ token }) => `S2: ${later.client} asked when token ${token} was known, and got ${later.token}`),
-  )
 }
 
-/** S2: when a client starts to rely on a token, no client has received a greater one. */
-function lateTokens(beliefs: readonly Belief[], grants: readonly GrantResponse[]): string[] {
-  return beliefs.flatMap((belief) =>
-    grants
-      .filter(({ repliedAt, token }) => repliedAt <= belief.from && token > belief.token)
-      .map(({ token }) => `S2: ${textOf(belief)}, but token ${token} was received before`),
-  )
-}
-
-/** S3, S6: every read returns the acknowledged holder for as long as its grant is guaranteed. */
-function lostHolds(calls: readonly Call[], beliefs: readonly Belief[]): string[] {
-  const found: string[] = []
+/** A waiter that is passed over may never get a grant, but its polls show that it is still queued. */
+function* overtakenWaiters({ calls, grants }: Evidence): Iterable<string> {
   for (const call of calls) {
-    if (call.kind !== 'read') continue
-    const { sentAt, repliedAt, token } = call.tracked
-    if (token === 'failed' || token === 'waiting') continue
-    const shown = `at ${text(repliedAt)} a read showed ${token === null ? 'no holder' : `token ${token}`}`
-    const lost = beliefs.find(({ from, until, ...held }) => from <= sentAt && repliedAt < until && held.token !== token)
-    if (lost !== undefined) found.push(`S3: ${textOf(lost)}, but ${shown}`)
-    if (calls.some((other) => other.kind === 'release' && other.token === token && isReleasedBy(other.tracked, sentAt)))
-      found.push(`S6: token ${token} was released, but ${shown}`)
-  }
-  return found
-}
-
-function isReleasedBy(tracked: CallTiming, at: number): boolean {
-  return tracked.repliedAt <= at && resultOf(tracked)?.kind === 'released'
-}
-
-/** S5: no client learns that its grant has ended before the guaranteed time, unless it released the grant. */
-function earlyEnds(calls: readonly Call[]): string[] {
-  const found: string[] = []
-  // Ignore releases here, so that a release that completes within the guaranteed time must find its grant alive.
-  const assured = beliefsOf(calls.filter(({ kind }) => kind !== 'release'))
-  for (const call of calls) {
-    if (call.kind === 'read' || call.kind === 'ask' || call.kind === 'openSession') continue
-    const reason = endIn(call.tracked)
-    const belief = assured.find(
-      ({ client, token, from, until }) =>
-        client === call.client &&
-        (call.kind === 'renewSession' || token === call.token) &&
-        from <= call.tracked.sentAt &&
-        call.tracked.repliedAt < until,
+    const result = resultOf(call)
+    if (call.kind !== 'acquire' || result?.kind !== 'stillWaiting') continue
+    const overtaker = grants.find(
+      ({ lock, sequence, receivedAt }) =>
+        lock === call.lock && sequence > result.sequence && receivedAt <= call.tracked.sentAt,
     )
-    if (reason !== null && belief !== undefined)
-      found.push(`S5: ${textOf(belief)}, but at ${text(call.tracked.repliedAt)} heard ${reason}`)
+    if (overtaker !== undefined)
+      yield `${grantInWords(overtaker)}, with sequence number ${overtaker.sequence}. Client ${call.client} kept waiting with ${result.sequence}.`
   }
-  return found
 }
 
-/** The reason that a response gives for the end of a grant or session; null if it is alive or its client ended it. */
-function endIn(tracked: CallTiming): string | null {
-  const result = resultOf(tracked)
-  if (result?.kind === 'rejected' && result.code === 'token_stale') {
-    return result.endedBy === 'released' ? null : `token_stale, ${result.endedBy}`
+/** A request that is first sent after a sequence number is known gets a greater one. */
+function* earlierSequences({ calls, grants }: Evidence): Iterable<string> {
+  for (const grant of grants) {
+    const sentAt = firstSentAt(calls, grant.requestId)
+    for (const call of calls) {
+      const known = call.tracked.repliedAt <= sentAt ? resultOf(call) : null
+      if ((known?.kind === 'granted' || known?.kind === 'stillWaiting') && known.sequence >= grant.sequence)
+        yield `Client ${call.client} had sequence number ${known.sequence}. A later request of client ${grant.client} got ${grant.sequence}.`
+    }
   }
-  if (result?.kind !== 'sessionsRenewed') return null
-  const [renewal] = result.renewals
-  return renewal !== undefined && 'rejection' in renewal ? renewal.rejection : null
 }
 
-/** The periods in which each client relied on the lock, sorted by start time. */
-export function beliefsOf(calls: readonly Call[]): readonly Belief[] {
-  const beliefs: Belief[] = []
-  for (const { client, token, repliedAt } of firstAnswers(grantsOf(calls))) {
-    const isOurs = (call: Call) => 'client' in call && call.client === client
-    const released = calls.find((call) => call.kind === 'release' && call.token === token)?.tracked.sentAt ?? Infinity
-    const assurances = calls
-      .filter(isOurs)
-      .flatMap((call) => guaranteeOf(call, token) ?? [])
-      .map(({ from, until }) => ({ from: Math.max(from, repliedAt), until: Math.min(until, released) }))
-    beliefs.push(...joined(assurances).map((time) => ({ client, token, ...time })))
+// ---- clean splits
+
+/** A node without a quorum may still deliver what was committed before the split, but nothing that was requested since. */
+function* minorityLeases({ partitions, calls, reads }: Evidence): Iterable<string> {
+  for (const split of partitions) {
+    const { majority } = split
+    if (majority === undefined) continue
+    const isCutOff = ({ node, tracked }: Call | Read) => !majority.includes(node) && covers(split, tracked)
+    const since = `although that node had no quorum since ${timeInWords(split.from)}`
+    for (const call of calls) if (isCutOff(call) && showsLease(call)) yield `${leaseInWords(call)}, ${since}.`
+    for (const read of reads) if (isCutOff(read) && hasSucceeded(read)) yield `${readInWords(read)}, ${since}.`
   }
-  return beliefs.toSorted((a, b) => a.from - b.from)
 }
 
-/** The period for which a response guarantees `token` to its client; null if it does not concern that token. */
-function guaranteeOf(call: Call, token: Token): { from: number; until: number } | null {
-  const result = call.kind === 'read' ? null : resultOf(call.tracked)
-  if (result === null) return null
-  const { sentAt, repliedAt } = call.tracked
-  const assured = (validForMs: number) => ({ from: repliedAt, until: sentAt + validForMs })
-  if (result.kind === 'granted' || result.kind === 'grantRenewed') {
-    return result.token === token ? assured(result.validForMs) : null
+function stalledMajorities(evidence: Evidence): Iterable<string> {
+  return failedProbes(evidence, 'majority', electionBoundMs)
+}
+
+// ---- recovery
+
+function blockedLocks(evidence: Evidence): Iterable<string> {
+  return failedProbes(evidence, 'recovery', recoveryBoundMs)
+}
+
+function* failedProbes({ probes, grants, now }: Evidence, of: Probe['of'], boundMs: number): Iterable<string> {
+  for (const { client, node, lock, startedAt } of probes.filter((probe) => probe.of === of)) {
+    const receivedAt = grants.find((grant) => grant.client === client)?.receivedAt ?? now
+    if (receivedAt >= startedAt + boundMs)
+      yield `A new client requested lock ${lock} at ${node} at ${timeInWords(startedAt)}, and did not get it within ${boundMs / 1000} s.`
   }
-  // A client uses one session for all its grants, or none.
-  if (result.kind === 'sessionOpened') return assured(result.validForMs)
-  if (result.kind !== 'sessionsRenewed') return null
-  const [renewal] = result.renewals
-  return renewal === undefined || 'rejection' in renewal ? null : assured(renewal.validForMs)
 }
 
-/** Merges overlapping periods and drops empty ones. */
-function joined(times: readonly { from: number; until: number }[]): readonly { from: number; until: number }[] {
-  const result: { from: number; until: number }[] = []
-  for (const time of times.toSorted((a, b) => a.from - b.from)) {
-    if (time.from >= time.until) continue
-    const last = result.at(-1)
-    if (last !== undefined && time.from <= last.until) last.until = Math.max(last.until, time.until)
-    else result.push({ ...time })
+function* unansweredCalls({ calls, reads, healedAt, now }: Evidence): Iterable<string> {
+  if (now < healedAt + recoveryBoundMs) return
+  for (const { node, tracked } of [...calls.filter((call) => !call.isAbandoned), ...reads]) {
+    if (tracked.sentAt <= healedAt && tracked.repliedAt === Infinity)
+      yield `A call that was sent to ${node} at ${timeInWords(tracked.sentAt)} never got a response.`
   }
-  return result
 }
 
-function firstAnswers(grants: readonly GrantResponse[]): readonly GrantResponse[] {
-  const inOrder = grants.toSorted((a, b) => a.repliedAt - b.repliedAt)
-  return inOrder.filter(
-    (grant, position) =>
-      inOrder.findIndex(({ token, client }) => token === grant.token && client === grant.client) === position,
-  )
+// ---- shared by the checks
+
+/** Every pair of items once, with the earlier item first. */
+function* pairsOf<T>(items: readonly T[]): Iterable<[T, T]> {
+  for (const [position, first] of items.entries()) for (const second of items.slice(position + 1)) yield [first, second]
 }
 
-function grantsOf(calls: readonly Call[]): readonly GrantResponse[] {
-  return calls.flatMap((call) => {
-    if (call.kind !== 'ask') return []
-    const { client, request, tracked } = call
-    const result = resultOf(tracked)
-    if (result?.kind !== 'granted') return []
-    return [{ client, request, token: result.token, sentAt: tracked.sentAt, repliedAt: tracked.repliedAt }]
-  })
+function firstSentAt(calls: readonly Call[], requestId: string): number {
+  return calls.find((call) => call.kind === 'acquire' && call.requestId === requestId)?.tracked.sentAt ?? 0
 }
 
-function resultOf({ reply }: CallTiming) {
-  return reply?.kind === 'outcome' ? reply.result : null
+/** Whether a call was both sent and answered within the period. */
+function covers(
+  period: Pick<Hold, 'from' | 'until'>,
+  { sentAt, repliedAt }: Call['tracked'] | Read['tracked'],
+): boolean {
+  return includes(period, sentAt) && includes(period, repliedAt)
 }
 
-function textOf({ client, token, from, until }: Belief): string {
-  return `${client} counts on token ${token} from ${text(from)} to ${text(until)}`
+function grantInWords({ client, lock, token, receivedAt }: Grant): string {
+  return `Client ${client} got lock ${lock} with token ${token} at ${timeInWords(receivedAt)}`
 }
 
-function text(ms: number): string {
-  return `${(ms / 1000).toFixed(3)} s`
+function holdInWords({ grant: { client, lock, token }, from, until }: Hold): string {
+  return `Client ${client} held lock ${lock} with token ${token} from ${timeInWords(from)} to ${timeInWords(until)}`
+}
+
+function leaseInWords({ client, node, tracked }: Call): string {
+  return `At ${timeInWords(tracked.repliedAt)}, ${node} granted or renewed a lease for client ${client}`
+}
+
+function readInWords({ lock, node, tracked: { token, repliedAt } }: Read): string {
+  const holder = token === null ? 'no holder' : `token ${token}`
+  return `At ${timeInWords(repliedAt)}, a read of lock ${lock} at ${node} showed ${holder}`
 }

@@ -1,119 +1,117 @@
-// The fast-check generator for the partition property: a cluster size, three clients and a list of steps. A schedule is
-// plain data, and every step is valid at any position: its target is resolved when it runs, and a step that does not
-// apply is skipped. Shrinking can therefore remove any part of it.
-import { fc } from '../../support/fast-check.ts'
-import { unreachable } from '../../../src/base/assert.ts'
+// A schedule is one test case of the partition property: a cluster, its clients, and a list of steps. It is plain data,
+// and every step is valid at any position: its target is resolved when it runs, and a step that does not apply is skipped.
+// Shrinking can therefore remove any part of it.
+import type { Scenario } from '../scenario/parameters.ts'
 
-/** Selects a machine by its index (modulo the number of machines), or the current leader. */
-export type NodeSelector = number | 'leader'
-
-export const clientNames = ['x', 'y', 'z'] as const
+export const clientNames = ['w', 'x', 'y', 'z'] as const
 export type ClientName = (typeof clientNames)[number]
+
+export const lockNames = ['a', 'b', 'c'] as const
+export type Lock = (typeof lockNames)[number]
+
+/** The TTL of every session and grant. It is short, because a schedule costs CPU time for each virtual second. */
+export const ttlMs = 2000
+/** The longest `waitMs` of a request. */
+export const waitMaxMs = 8000
+
+/** Selects a node by its index, modulo the number of candidates, or by its role. */
+export type NodeSelector = number | 'leader' | 'formerLeader'
+
+export const shapes = [
+  'leaderInMinority',
+  'leaderInMajority',
+  'noMajority',
+  'bridge',
+  'ring',
+  'oneWay',
+  'flapping',
+] as const
+export type Shape = (typeof shapes)[number]
+
+/** The start of a network partition. It lasts until the next step that changes the network. */
+export interface PartitionStep {
+  readonly kind: 'partition'
+  readonly shape: Shape
+  /** The followers stand in a row, which begins with the one at this index. The shape divides that row. */
+  readonly firstFollower: number
+  /** The leader's position in the row, as far as the shape leaves a choice. */
+  readonly leaderAt: number
+  /** Selects among the variants of the shape, such as the size of the minority or the direction of a cut. */
+  readonly variant: number
+  /**
+   * The clients that can reach only one side, with the index of that side. `holdersApart` confines the holders of locks to
+   * the first side, which is the minority of a split, and the other clients to the second.
+   */
+  readonly confined: Readonly<Partial<Record<ClientName, number>>> | 'holdersApart'
+}
+
+export type NetworkStep =
+  | PartitionStep
+  | { readonly kind: 'isolate'; readonly at: NodeSelector }
+  | { readonly kind: 'cutLink' | 'cutOneWay' | 'reset'; readonly from: NodeSelector; readonly to: NodeSelector }
+  | { readonly kind: 'heal' }
+
+export type MachineStep =
+  | { readonly kind: 'crash'; readonly at: NodeSelector; readonly isPowerLoss: boolean }
+  | { readonly kind: 'restart' }
+  | { readonly kind: 'pause'; readonly at: NodeSelector; readonly ms: number }
+
+/** How a client uses a lock. If `holdMs` is null, it keeps the lock until a step releases it. */
+export interface Usage {
+  readonly waitMs: number
+  readonly holdMs: number | null
+}
+
+/** If the client has a request for the lock already, this step sends a duplicate of it. */
+export interface AcquireStep extends Usage {
+  readonly kind: 'acquire'
+  readonly client: ClientName
+  readonly lock: Lock
+  readonly at: NodeSelector
+}
+
+/** What a client can do besides an acquire. `lock` says which of its requests it prefers for that. */
+export interface ClientStep {
+  readonly kind: 'retry' | 'release' | 'renew' | 'hangUp' | 'giveUp' | 'closeSession' | 'kill'
+  readonly client: ClientName
+  readonly lock: Lock
+  readonly at: NodeSelector
+}
 
 export type Step =
   | { readonly kind: 'pass'; readonly ms: number }
-  // Network and machine faults.
-  | { readonly kind: 'isolate'; readonly at: NodeSelector }
-  | { readonly kind: 'cutLink'; readonly from: NodeSelector; readonly to: NodeSelector }
-  | { readonly kind: 'cutOneWay'; readonly from: NodeSelector; readonly to: NodeSelector }
-  | { readonly kind: 'reset'; readonly from: NodeSelector; readonly to: NodeSelector }
-  | { readonly kind: 'heal' }
-  | { readonly kind: 'crash'; readonly at: NodeSelector; readonly dark: boolean }
-  | { readonly kind: 'restart'; readonly at: NodeSelector }
-  | { readonly kind: 'pause'; readonly at: NodeSelector; readonly ms: number }
-  | { readonly kind: 'read'; readonly at: NodeSelector }
-  // Client steps. A client that asks again while its request is open reuses the request ID.
-  | { readonly kind: 'ask'; readonly client: ClientName; readonly at: NodeSelector }
-  | { readonly kind: 'retry'; readonly client: ClientName; readonly at: NodeSelector }
-  | { readonly kind: 'release'; readonly client: ClientName; readonly at: NodeSelector }
-  | { readonly kind: 'renew'; readonly client: ClientName; readonly at: NodeSelector }
-  | { readonly kind: 'hangUp'; readonly client: ClientName }
-  | { readonly kind: 'giveUp'; readonly client: ClientName }
+  /** Time passes until a node wins an election, but for at most `ms`. */
+  | { readonly kind: 'awaitElection'; readonly ms: number }
+  | { readonly kind: 'read'; readonly lock: Lock; readonly at: NodeSelector }
+  /** If a majority is split off cleanly, the split lasts until a new client has got a free lock at each of its nodes. */
+  | { readonly kind: 'probeMajority' }
+  | NetworkStep
+  | MachineStep
+  | AcquireStep
+  | ClientStep
+
+/** Conditions that hold throughout a schedule. Most of them bring rare paths of a node within reach of a short run. */
+export const conditions = {
+  slowDisks: { sentence: 'A disk write takes up to 30 ms.', scenario: { writeMs: [1, 30] } },
+  slowNetwork: {
+    sentence: 'Messages take about 10 ms, and TCP backs off during a cut.',
+    scenario: { network: { delayMinMs: 2, delayMeanMs: 8, loss: 0, duplicate: 0, reorder: 0, backoff: true } },
+  },
+  smallAppends: { sentence: 'The leader sends only a few entries in each message.', scenario: { appendBytesMax: 300 } },
+  shortLogs: {
+    sentence: 'The nodes compact their logs every eight entries.',
+    scenario: { compaction: { entries: 8, logBytes: 2000, records: 40, tailBytes: 0, heldBytesMax: 1000 } },
+  },
+  smallBudget: { sentence: 'Each log entry removes only one expired record.', scenario: { phaseWorkMax: 1 } },
+} as const satisfies Record<string, { sentence: string; scenario: Partial<Scenario> }>
+export type Condition = keyof typeof conditions
 
 export interface Schedule {
   readonly members: 3 | 5
-  /** Clients that have a session. The grants of the others have a TTL of their own. */
+  /** Decides the election timeouts, and the delays of messages and writes. */
+  readonly seed: number
+  readonly conditions: readonly Condition[]
+  /** Clients that hold their locks through a session. The grants of the others have a TTL of their own. */
   readonly withSession: readonly ClientName[]
   readonly steps: readonly Step[]
-}
-
-/** Durations from 2 ms to more than the time after which the leader declares a node lost (H12). */
-const ms = fc.constantFrom(2, 10, 50, 300, 1500, 4000, 12_000)
-const where: fc.Arbitrary<NodeSelector> = fc.oneof(
-  { withCrossShrink: true },
-  { weight: 2, arbitrary: fc.constant('leader') },
-  { weight: 3, arbitrary: fc.nat(4) },
-)
-/** The first client acts most often, so that it often has several attempts in flight. */
-const client = fc.constantFrom<ClientName[]>('x', 'x', 'x', 'y', 'y', 'z')
-
-const step: fc.Arbitrary<Step> = fc.oneof(
-  { weight: 14, arbitrary: fc.record({ kind: fc.constant('pass'), ms }) },
-  { weight: 3, arbitrary: fc.record({ kind: fc.constant('isolate'), at: where }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant('cutLink'), from: where, to: where }) },
-  { weight: 3, arbitrary: fc.record({ kind: fc.constant('cutOneWay'), from: where, to: where }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant('reset'), from: where, to: where }) },
-  { weight: 4, arbitrary: fc.constant({ kind: 'heal' }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant('crash'), at: where, dark: fc.boolean() }) },
-  { weight: 3, arbitrary: fc.record({ kind: fc.constant('restart'), at: where }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant('pause'), at: where, ms }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant('read'), at: where }) },
-  { weight: 8, arbitrary: fc.record({ kind: fc.constant('ask'), client, at: where }) },
-  { weight: 5, arbitrary: fc.record({ kind: fc.constant('retry'), client, at: where }) },
-  { weight: 4, arbitrary: fc.record({ kind: fc.constant('release'), client, at: where }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant('renew'), client, at: where }) },
-  { weight: 3, arbitrary: fc.record({ kind: fc.constant('hangUp'), client }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant('giveUp'), client }) },
-)
-
-const readableStep = step.map((drawn) => ({ ...drawn, [fc.toStringMethod]: () => describe(drawn) }))
-
-export const schedules: fc.Arbitrary<Schedule> = fc.record({
-  members: fc.constantFrom(3, 3, 5),
-  withSession: fc.subarray([...clientNames]),
-  steps: fc.array(readableStep, { maxLength: 60, size: 'max' }),
-})
-
-/** A step in words, as fast-check shows it. */
-export function describe(step: Step): string {
-  switch (step.kind) {
-    case 'pass':
-      return `${step.ms} ms pass`
-    case 'isolate':
-      return `${nameOf(step.at)} is cut from all`
-    case 'cutLink':
-      return `${nameOf(step.from)} and ${nameOf(step.to)} are cut from each other`
-    case 'cutOneWay':
-      return `nothing gets from ${nameOf(step.from)} to ${nameOf(step.to)}`
-    case 'reset':
-      return `the links between ${nameOf(step.from)} and ${nameOf(step.to)} are reset`
-    case 'heal':
-      return 'all cuts heal'
-    case 'crash':
-      return `${nameOf(step.at)} ${step.dark ? 'loses its power' : 'is killed'}`
-    case 'restart':
-      return `${nameOf(step.at)} starts again`
-    case 'pause':
-      return `${nameOf(step.at)} is frozen for ${step.ms} ms`
-    case 'read':
-      return `somebody reads at ${nameOf(step.at)}`
-    case 'ask':
-      return `${step.client} asks for the lock at ${nameOf(step.at)}`
-    case 'retry':
-      return `${step.client} hangs up and asks again at ${nameOf(step.at)}`
-    case 'release':
-      return `${step.client} releases at ${nameOf(step.at)}`
-    case 'renew':
-      return `${step.client} renews at ${nameOf(step.at)}`
-    case 'hangUp':
-      return `${step.client} hangs up its oldest call`
-    case 'giveUp':
-      return `${step.client} hangs up and forgets its request`
-    default:
-      return unreachable(step)
-  }
-}
-
-function nameOf(where: NodeSelector): string {
-  return where === 'leader' ? 'the leader' : `n${where + 1}`
 }

@@ -1,0 +1,217 @@
+// Every check of every property fails for a forged history, and passes for a similar one that is correct. Times are in
+// milliseconds.
+import t from 'tap'
+import { asIndex, asLockName, asNodeId, asRequestId, asSequence, asSessionId, asToken } from '../../../src/base/ids.ts'
+import type { FinalResult } from '../../../src/node/commands/submission.ts'
+import { electionBoundMs, properties, recoveryBoundMs, violationsIn } from './checker.ts'
+import { holdsOf } from './history.ts'
+import type { Call, History, Partition, Probe, Read, Request } from './history.ts'
+
+type When = readonly [sentAt: number, repliedAt: number]
+
+const n1 = asNodeId('n1')
+const n2 = asNodeId('n2')
+const n3 = asNodeId('n3')
+const session = asSessionId('s-1')
+
+function call(client: string, request: Request, [sentAt, repliedAt]: When, result: FinalResult | null): Call {
+  const reply = result === null ? null : ({ kind: 'outcome', index: asIndex(1), result } as const)
+  return { ...request, client, node: n1, tracked: { reply, sentAt, repliedAt }, isAbandoned: false }
+}
+
+interface GrantOptions {
+  lock?: string
+  requestId?: string
+  sequence?: number
+  session?: typeof session | null
+}
+
+function granted(client: string, token: number, when: When, validForMs: number, options: GrantOptions = {}): Call {
+  const { lock = 'a', requestId = `${client}-${token}`, sequence = token, session = null } = options
+  return call(client, { kind: 'acquire', lock, requestId, session }, when, {
+    kind: 'granted',
+    lock: asLockName(lock),
+    token: asToken(token),
+    session,
+    requestId: asRequestId(requestId),
+    mode: 'exclusive',
+    sequence: asSequence(sequence),
+    ttlMs: validForMs,
+    validForMs,
+  })
+}
+
+function stillWaiting(client: string, sequence: number, when: When, lock = 'a'): Call {
+  const requestId = asRequestId(`${client}-waiting`)
+  return call(client, { kind: 'acquire', lock, requestId, session: null }, when, {
+    kind: 'stillWaiting',
+    lock: asLockName(lock),
+    session: null,
+    requestId,
+    sequence: asSequence(sequence),
+    position: 1,
+    queueLength: 1,
+  })
+}
+
+function unanswered(client: string, sentAt: number, requestId: string): Call {
+  return call(client, { kind: 'acquire', lock: 'a', requestId, session: null }, [sentAt, Infinity], null)
+}
+
+function released(client: string, token: number, when: When): Call {
+  const grant = { lock: asLockName('a'), token: asToken(token) }
+  return call(client, { kind: 'release', ...grant }, when, { kind: 'released', ...grant })
+}
+
+function stale(client: string, token: number, when: When, endedBy: 'released' | 'unclaimed'): Call {
+  const result = { kind: 'rejected', code: 'token_stale', token: asToken(token), endedBy } as const
+  return call(client, { kind: 'release', lock: 'a', token: asToken(token) }, when, result)
+}
+
+function renewed(client: string, when: When, validForMs: number | 'session_ended'): Call {
+  const renewal =
+    validForMs === 'session_ended'
+      ? ({ session, rejection: validForMs } as const)
+      : { session, ttlMs: validForMs, validForMs, requests: 1 }
+  return call(client, { kind: 'renewSession', session }, when, { kind: 'sessionsRenewed', renewals: [renewal] })
+}
+
+function closed(client: string, when: When): Call {
+  return call(client, { kind: 'closeSession', session }, when, { kind: 'done' })
+}
+
+function shown(token: number | null, [sentAt, repliedAt]: When, options: GrantOptions = {}): Read {
+  const { lock = 'a', session = null } = options
+  return { lock, node: n1, tracked: { token: token === null ? null : asToken(token), session, sentAt, repliedAt } }
+}
+
+/** The names of the properties that a history violates. */
+function violated(events: readonly (Call | Read)[], rest: Partial<History> = {}): string[] {
+  const calls = events.filter((event) => 'kind' in event)
+  const reads = events.filter((event): event is Read => !('kind' in event))
+  const violations = violationsIn({ calls, reads, partitions: [], probes: [], healedAt: Infinity, now: 1000, ...rest })
+  return Object.entries(properties)
+    .filter(([, property]) => violations.some((violation) => violation.property === property))
+    .map(([name]) => name)
+}
+
+t.test('S1 two clients that rely on one lock at the same time violate mutual exclusion', async (t) => {
+  const first = granted('x', 1, [0, 10], 100)
+  t.same(violated([first, granted('y', 2, [0, 90], 100)]), ['exclusion'])
+  t.same(violated([first, granted('y', 2, [0, 100], 200)]), [], 'the first lease has ended')
+  t.same(violated([first, granted('y', 2, [0, 90], 100, { lock: 'b' })]), [], 'the locks differ')
+  t.same(violated([first, released('x', 1, [50, 60]), granted('y', 2, [0, 55], 100)]), [], 'x has sent its release')
+  t.same(violated([first, granted('x', 1, [20, 30], 100)]), [], 'a retry gets the same grant')
+})
+
+t.test('S1 a renewal of a session extends all its grants, until the client closes it', async (t) => {
+  const grants = [granted('x', 1, [0, 10], 100, { session }), granted('x', 2, [0, 10], 100, { session, lock: 'b' })]
+  const renewal = renewed('x', [50, 60], 100)
+  const rival = granted('y', 3, [0, 120], 200, { lock: 'b' })
+  t.same(violated([...grants, renewal, rival]), ['exclusion'])
+  t.same(violated([...grants, renewal, closed('x', [110, 130]), rival]), [])
+  t.same(violated([granted('x', 2, [0, 10], 100, { lock: 'b' }), renewal, rival]), [], 'the grant has no session')
+  t.match(holdsOf([granted('x', 1, [0, 10], 100, { session }), renewed('x', [50, 130], 100)]), [
+    { from: 10, until: 100 },
+    { from: 130, until: 150 },
+  ])
+})
+
+t.test('S2 a token that does not increase is a violation', async (t) => {
+  const known = granted('x', 5, [0, 10], 20)
+  const ofOtherLock = { lock: 'b', sequence: 6 }
+  t.same(violated([known, granted('y', 5, [5, 30], 100, ofOtherLock)]), ['tokens'], 'it is issued twice')
+  t.same(violated([known, granted('y', 4, [15, 30], 100, ofOtherLock)]), ['tokens'], 'token 5 was known before')
+  t.same(violated([known, granted('y', 4, [5, 30], 100, ofOtherLock)]), [], 'the requests were concurrent')
+  t.same(violated([known, granted('y', 4, [5, 30], 100)]), ['tokens'], 'y relies on token 4 after token 5')
+  t.same(violated([known, granted('y', 4, [5, 30], 20)]), [], 'y learns of token 4 when its lease has ended')
+  t.same(violated([known, unanswered('y', 5, 'y-4'), granted('y', 4, [15, 40], 20)]), [], 'it is a retry')
+})
+
+t.test('S3 a read must show an acknowledged grant', async (t) => {
+  const grant = granted('x', 3, [0, 10], 100)
+  for (const token of [null, 4]) t.same(violated([grant, shown(token, [20, 30])]), ['durability'])
+  t.same(violated([grant, shown(3, [20, 30])]), [])
+  t.same(violated([grant, shown(null, [20, 30], { lock: 'b' })]), [], 'it reads another lock')
+  t.same(violated([grant, shown(null, [5, 30])]), [], 'it began before the grant')
+  t.same(violated([grant, shown(null, [20, 100])]), [], 'the lease had ended')
+})
+
+t.test('S6 a read must not show a token after its release was acknowledged', async (t) => {
+  const calls = [granted('x', 3, [0, 10], 100), released('x', 3, [20, 30])]
+  t.same(violated([...calls, shown(3, [31, 40])]), ['durability'])
+  t.same(violated([...calls, shown(3, [29, 40])]), [])
+})
+
+t.test('S5 a grant or session must not end before its deadline', async (t) => {
+  const grant = granted('x', 3, [0, 10], 100, { session })
+  t.same(violated([grant, stale('x', 3, [20, 30], 'unclaimed')]), ['durability'])
+  t.same(violated([grant, stale('x', 3, [20, 30], 'released')]), [], 'it is released twice')
+  t.same(violated([grant, stale('x', 3, [20, 101], 'unclaimed')]), [], 'the lease had ended')
+  t.same(violated([grant, renewed('x', [20, 30], 'session_ended')]), ['durability'])
+  t.same(violated([grant, renewed('x', [20, 30], 'session_ended'), closed('x', [25, 30])]), [], 'it is closed')
+})
+
+t.test('a lock or a lease of a session that has ended is a violation', async (t) => {
+  for (const end of [closed('x', [20, 30]), renewed('x', [20, 30], 'session_ended')]) {
+    t.same(violated([end, shown(3, [30, 40], { session })]), ['sessions'])
+    t.same(violated([end, shown(3, [29, 40], { session })]), [], 'the read began before the end')
+    t.same(violated([end, shown(3, [30, 40], { session: asSessionId('s-2') })]), [], 'it is another session')
+    t.same(violated([end, granted('x', 3, [30, 40], 100, { session })]), ['sessions'])
+    t.same(violated([end, renewed('x', [30, 40], 100)]), ['sessions'])
+    t.same(violated([end, renewed('x', [29, 40], 100)]), [], 'the renewal was sent before the end')
+  }
+})
+
+t.test('L2 a waiter must not be overtaken', async (t) => {
+  const first = granted('x', 1, [0, 10], 20, { sequence: 8 })
+  t.same(violated([first, granted('y', 2, [0, 30], 50, { sequence: 7 })]), ['fairness'], 'it is served later')
+  t.same(violated([first, granted('y', 2, [0, 30], 50, { sequence: 9 })]), [])
+  t.same(violated([first, granted('y', 2, [0, 30], 50, { sequence: 7, lock: 'b' })]), [], 'the locks differ')
+  t.same(violated([first, stillWaiting('y', 7, [10, 30])]), ['fairness'], 'it still waits')
+  t.same(violated([first, stillWaiting('y', 7, [9, 30])]), [], 'that poll may have ended before the grant')
+  t.same(violated([first, stillWaiting('y', 9, [10, 30])]), [])
+})
+
+t.test('L2 a later request must get a greater sequence number', async (t) => {
+  const waiter = stillWaiting('y', 7, [0, 10])
+  t.same(violated([waiter, granted('x', 1, [10, 20], 50, { sequence: 6 })]), ['fairness'])
+  t.same(violated([waiter, granted('x', 1, [9, 20], 50, { sequence: 6 })]), [], 'the requests were concurrent')
+})
+
+t.test('a node in the minority of a clean split must not grant, renew or read', async (t) => {
+  const split: Partition = { shape: 'leaderInMinority', majority: [n2, n3], from: 100, until: 200 }
+  const eventsAt = (when: When) => [granted('x', 1, when, 500), renewed('x', when, 500), shown(null, when)]
+  for (const event of eventsAt([110, 120])) {
+    t.same(violated([event], { partitions: [split] }), ['minority'])
+    t.same(violated([event], { partitions: [{ ...split, majority: [] }] }), ['minority'], 'no side has a majority')
+    t.same(violated([{ ...event, node: n2 }], { partitions: [split] }), [], 'the node is in the majority')
+    t.same(violated([event], { partitions: [{ shape: 'bridge', from: 100, until: 200 }] }), [], 'it is no clean split')
+  }
+  for (const event of [...eventsAt([99, 120]), ...eventsAt([110, 201])])
+    t.same(violated([event], { partitions: [split] }), [], 'the call began before the split, or ended after it')
+})
+
+for (const [of, boundMs] of [
+  ['majority', electionBoundMs],
+  ['recovery', recoveryBoundMs],
+] as const) {
+  t.test(`L3 a new client must get its lock in time, for the property "${of}"`, async (t) => {
+    const probes: Probe[] = [{ client: 'probe', node: n1, lock: 'a', startedAt: 100, of }]
+    const deadline = 100 + boundMs
+    t.same(violated([], { probes, now: deadline }), [of])
+    t.same(violated([], { probes, now: deadline - 1 }), [], 'it still has time')
+    t.same(violated([granted('x', 1, [100, 110], 50)], { probes, now: deadline }), [of], 'another client got it')
+    t.same(violated([granted('probe', 1, [100, deadline], 50)], { probes, now: deadline }), [of], 'it came too late')
+    t.same(violated([granted('probe', 1, [100, deadline - 1], 50)], { probes, now: deadline }), [])
+  })
+}
+
+t.test('L3 the healed cluster must respond to every call whose client still waits', async (t) => {
+  const pending = unanswered('x', 50, 'x-1')
+  const recovered = { healedAt: 100, now: 100 + recoveryBoundMs }
+  t.same(violated([pending], recovered), ['recovery'])
+  t.same(violated([shown(null, [50, Infinity])], recovered), ['recovery'])
+  t.same(violated([{ ...pending, isAbandoned: true }], recovered), [], 'the client has disconnected')
+  t.same(violated([pending], { ...recovered, now: recovered.now - 1 }), [], 'the cluster still has time')
+})

@@ -1,0 +1,279 @@
+// A client of a schedule. Steps tell it which locks to request, and make it misbehave. By itself it does what the manual asks
+// of every client: it renews its leases, polls while it waits, and retries at another node with the same request ID.
+import type { NodeId, SessionId, Token } from '../../../src/base/ids.ts'
+import { resultOf, showsSessionEnd } from './history.ts'
+import type { Call } from './history.ts'
+import { isPending, pollMs } from './recorder.ts'
+import type { Recorder, RequestToSend } from './recorder.ts'
+import { ttlMs } from './schedule.ts'
+import type { ClientStep, Usage } from './schedule.ts'
+
+/** All clients renew at the multiples of this interval, so leases often expire together, as after a batched renewal. */
+const renewalIntervalMs = ttlMs / 4
+/** How long a client waits for a response that is due, before it turns to the next node. */
+const timeoutMs = 1000
+
+interface LockRequest {
+  readonly id: string
+  readonly lock: string
+  usage: Usage
+  readonly attempts: Call[]
+}
+
+interface Session {
+  readonly opening: Call
+  /** Null until the response to `opening` arrives. */
+  id: SessionId | null
+}
+
+export class Client {
+  readonly name: string
+  readonly #recorder: Recorder
+  readonly #usesSessions: boolean
+  /** The nodes that this client can reach, and the one to which it sends its next call. */
+  #reachable: readonly NodeId[]
+  #node: NodeId
+  #session: Session | null = null
+  /** The client has at most one request for each lock. */
+  readonly #requests = new Map<string, LockRequest>()
+  #requestCount = 0
+  /** The calls whose end the client has not handled yet. */
+  readonly #openCalls = new Set<Call>()
+  #lastRelease: { kind: 'release'; lock: string; token: Token } | null = null
+  /** The time of the next renewal; Infinity once the client is finishing. */
+  #renewAt = 0
+
+  constructor(name: string, recorder: Recorder, options: { usesSessions: boolean; node: NodeId }) {
+    this.name = name
+    this.#recorder = recorder
+    this.#usesSessions = options.usesSessions
+    this.#reachable = recorder.nodes
+    this.#node = options.node
+  }
+
+  get reachable(): readonly NodeId[] {
+    return this.#reachable
+  }
+
+  /** Whether the client has no request and waits for no response. */
+  get isIdle(): boolean {
+    return this.#requests.size === 0 && this.#openCalls.size === 0
+  }
+
+  get hasGrant(): boolean {
+    return [...this.#requests.values()].some((request) => grantOf(request) !== null)
+  }
+
+  /** Whether the client has ever released a lock, and so has held one. */
+  get hasHeldLock(): boolean {
+    return this.#lastRelease !== null
+  }
+
+  /** From now on the client reaches only these nodes, and its connections to the others break. */
+  confine(nodes: readonly NodeId[]): void {
+    this.#reachable = nodes
+    for (const call of this.#openCalls) if (!nodes.includes(call.node)) this.#recorder.hangUp(call)
+    if (!nodes.includes(this.#node)) this.#moveOn()
+  }
+
+  // ---- steps
+
+  /** Makes a request, or sends a duplicate of the one that the client has for this lock. Returns the request's calls. */
+  acquire(lock: string, node: NodeId, usage: Usage): { isDuplicate: boolean; attempts: readonly Call[] } {
+    this.#node = node
+    const known = this.#requests.get(lock)
+    const request = known ?? { id: this.#nextRequestId(), lock, usage, attempts: [] }
+    this.#requests.set(lock, request)
+    this.#attempt(request)
+    return { isDuplicate: known !== undefined, attempts: request.attempts }
+  }
+
+  /** Returns what the client did, in words, or null if the step does not apply to it. */
+  perform(kind: ClientStep['kind'], preferredLock: string, node: NodeId): string | null {
+    const actions = {
+      retry: () => this.#retry(preferredLock),
+      release: () => this.#releaseEarly(preferredLock),
+      renew: () => (this.#renewLeases() ? `renews its leases at ${node}` : null),
+      hangUp: () => this.#hangUp(),
+      giveUp: () => this.#giveUp(preferredLock),
+      closeSession: () => this.#closeSession(),
+      kill: () => this.#kill(),
+    }
+    const formerNode = this.#node
+    this.#node = node
+    const action = actions[kind]()
+    if (action === null) this.#node = formerNode
+    return action
+  }
+
+  #retry(preferred: string): string | null {
+    const request = this.#requestFor(preferred, ({ attempts }) => attempts.length > 0)
+    if (request === undefined) return null
+    for (const attempt of request.attempts) this.#recorder.hangUp(attempt)
+    this.#attempt(request)
+    return `disconnects, and retries its request for lock ${request.lock} at ${this.#node}`
+  }
+
+  #releaseEarly(preferred: string): string | null {
+    const request = this.#requestFor(preferred, (each) => grantOf(each) !== null)
+    if (request !== undefined) {
+      this.#release(request)
+      return `releases lock ${request.lock} at ${this.#node}`
+    }
+    if (this.#lastRelease?.lock !== preferred) return null
+    this.#send(this.#lastRelease)
+    return `repeats its release of lock ${preferred} at ${this.#node}`
+  }
+
+  #hangUp(): string | null {
+    const call = [...this.#openCalls].find(isPending)
+    if (call === undefined) return null
+    this.#recorder.hangUp(call)
+    return `disconnects from its oldest call, at ${call.node}`
+  }
+
+  #giveUp(preferred: string): string | null {
+    const request = this.#requestFor(preferred, () => true)
+    if (request === undefined) return null
+    for (const attempt of request.attempts) this.#recorder.hangUp(attempt)
+    this.#requests.delete(request.lock)
+    return `disconnects, and forgets its request for lock ${request.lock}`
+  }
+
+  #closeSession(): string | null {
+    const session = this.#session?.id ?? null
+    if (session === null) return null
+    this.#send({ kind: 'closeSession', session })
+    this.#forgetRequests()
+    return `closes its session at ${this.#node}`
+  }
+
+  #kill(): string | null {
+    if (this.isIdle) return null
+    for (const call of this.#openCalls) this.#recorder.hangUp(call)
+    this.#openCalls.clear()
+    this.#forgetRequests()
+    return 'is killed, and starts again without its locks'
+  }
+
+  /** Stops renewing, and releases every lock as soon as the client has it. */
+  finish(): void {
+    this.#renewAt = Infinity
+    for (const request of this.#requests.values()) request.usage = { ...request.usage, holdMs: 0 }
+  }
+
+  // ---- what the client does by itself
+
+  /** Handles the responses that have arrived, and sends whatever is due. */
+  act(): void {
+    const { now } = this.#recorder
+    for (const call of [...this.#openCalls]) {
+      // A finishing client waits for its responses, so that the checker notices if one never comes.
+      if (this.#renewAt < Infinity && isOverdue(call, now)) this.#recorder.hangUp(call)
+      if (!isPending(call)) this.#handleEnd(call)
+    }
+    for (const request of [...this.#requests.values()]) {
+      const grant = grantOf(request)
+      if (grant === null && !request.attempts.some(isPending)) this.#attempt(request)
+      else if (grant !== null && now >= grant.receivedAt + (request.usage.holdMs ?? Infinity)) this.#release(request)
+    }
+    if (now < this.#renewAt) return
+    this.#renewAt = (Math.floor(now / renewalIntervalMs) + 1) * renewalIntervalMs
+    this.#renewLeases()
+  }
+
+  #handleEnd(call: Call): void {
+    this.#openCalls.delete(call)
+    const result = resultOf(call)
+    if (result === null && call.node === this.#node) this.#moveOn()
+    if (call === this.#session?.opening) {
+      if (result?.kind === 'sessionOpened') this.#session.id = result.session
+      else this.#session = null
+    } else if (call.kind === 'release' || call.kind === 'closeSession') {
+      if (result === null) this.#send(call)
+    } else if (showsSessionEnd(call)) {
+      if ('session' in call && call.session === this.#session?.id) this.#forgetRequests()
+    } else if (result?.kind === 'rejected' && 'lock' in call) {
+      const request = this.#requests.get(call.lock)
+      if (request !== undefined && isOfRequest(call, request)) this.#requests.delete(call.lock)
+    }
+  }
+
+  /** Sends an attempt for the request, or first opens the session that it needs. */
+  #attempt(request: LockRequest): void {
+    if (this.#usesSessions) this.#session ??= { opening: this.#send({ kind: 'openSession' }), id: null }
+    if (this.#session?.id === null) return
+    const { id: requestId, lock, usage } = request
+    const session = this.#session?.id ?? null
+    request.attempts.push(this.#send({ kind: 'acquire', lock, requestId, session, waitMs: usage.waitMs }))
+  }
+
+  #release(request: LockRequest): void {
+    const grant = grantOf(request)
+    if (grant === null) return
+    this.#requests.delete(request.lock)
+    this.#lastRelease = { kind: 'release', lock: request.lock, token: grant.token }
+    this.#send(this.#lastRelease)
+  }
+
+  /** Returns whether the client has a lease. */
+  #renewLeases(): boolean {
+    const session = this.#session?.id ?? null
+    if (session !== null) {
+      this.#send({ kind: 'renewSession', session })
+      return true
+    }
+    let hasLease = false
+    for (const request of this.#requests.values()) {
+      const grant = grantOf(request)
+      if (grant === null) continue
+      this.#send({ kind: 'renewGrant', lock: request.lock, token: grant.token })
+      hasLease = true
+    }
+    return hasLease
+  }
+
+  #send(request: RequestToSend): Call {
+    const call = this.#recorder.send(this.name, this.#node, request)
+    this.#openCalls.add(call)
+    return call
+  }
+
+  #moveOn(): void {
+    const next = (this.#reachable.indexOf(this.#node) + 1) % this.#reachable.length
+    this.#node = this.#reachable[next] ?? this.#node
+  }
+
+  #forgetRequests(): void {
+    this.#session = null
+    this.#requests.clear()
+  }
+
+  /** The request for the preferred lock if it qualifies, or else the oldest one that does. */
+  #requestFor(preferred: string, qualifies: (request: LockRequest) => boolean): LockRequest | undefined {
+    const requests = [...this.#requests.values()].filter(qualifies)
+    return requests.find(({ lock }) => lock === preferred) ?? requests[0]
+  }
+
+  /** The ID is long enough for the API, and easy to recognize. */
+  #nextRequestId(): string {
+    this.#requestCount++
+    return `${this.name}-${this.#requestCount}-0000000000000000`
+  }
+}
+
+function grantOf({ attempts }: LockRequest): { readonly token: Token; readonly receivedAt: number } | null {
+  for (const attempt of attempts) {
+    const result = resultOf(attempt)
+    if (result?.kind === 'granted') return { token: result.token, receivedAt: attempt.tracked.repliedAt }
+  }
+  return null
+}
+
+function isOfRequest(call: Call, request: LockRequest): boolean {
+  return call.kind === 'renewGrant' ? call.token === grantOf(request)?.token : request.attempts.includes(call)
+}
+
+function isOverdue({ kind, tracked }: Call, now: number): boolean {
+  return now >= tracked.sentAt + timeoutMs + (kind === 'acquire' ? pollMs : 0)
+}

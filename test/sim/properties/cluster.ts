@@ -1,0 +1,166 @@
+// The simulated cluster of a schedule, with its network and its clients. Time passes in ticks, and after each tick the clients
+// react to their responses. Nothing acts from inside the simulator's event loop, so the recorded script repeats a run exactly.
+import { assert } from '../../../src/base/assert.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
+import { precondition } from '../../support/harness-error.ts'
+import type { Machine } from '../machines/machine.ts'
+import { electionBoundMs, recoveryBoundMs } from './checker.ts'
+import { Client } from './client.ts'
+import { hasSucceeded } from './history.ts'
+import type { History, Probe } from './history.ts'
+import { Network } from './network.ts'
+import { isPending, Recorder } from './recorder.ts'
+import { clientNames, lockNames, waitMaxMs } from './schedule.ts'
+import type { NodeSelector, Schedule } from './schedule.ts'
+
+const defaultTickMs = 10
+/** How long the healed and settled cluster may take for a read. */
+const readBoundMs = 2500
+
+export interface Election {
+  /** The winner. */
+  readonly node: NodeId
+  readonly at: number
+}
+
+export class Cluster {
+  readonly recorder: Recorder
+  readonly network: Network
+  readonly elections: Election[] = []
+  /** The clients of the schedule and of the probes. */
+  readonly #clients = new Map<string, Client>()
+  readonly #probes: Probe[] = []
+  #healedAt = Infinity
+  /** Called after every tick. */
+  onTick: () => void = () => {}
+
+  constructor(schedule: Schedule) {
+    this.recorder = new Recorder(schedule)
+    this.network = new Network(this.recorder)
+    this.recorder.script.world.onNewLeader = ({ id }) => this.elections.push({ node: id, at: this.recorder.now })
+    for (const [position, name] of clientNames.entries()) {
+      const options = { usesSessions: schedule.withSession.includes(name), node: this.select(position) }
+      this.#clients.set(name, new Client(name, this.recorder, options))
+    }
+  }
+
+  get machines(): readonly Machine[] {
+    return this.recorder.script.world.machines
+  }
+
+  get history(): History {
+    const { calls, reads, now } = this.recorder
+    return { calls, reads, now, partitions: this.network.partitions, probes: this.#probes, healedAt: this.#healedAt }
+  }
+
+  client(name: string): Client {
+    const client = this.#clients.get(name)
+    precondition(client !== undefined, `there is no client ${name}`)
+    return client
+  }
+
+  /** Picks one of the candidates. `leader` is the winner of the last election, even if it has stepped down since. */
+  select(selector: NodeSelector, candidates = this.recorder.nodes): NodeId {
+    const leader = this.elections.at(-1)?.node
+    const byRole = { leader, formerLeader: this.elections.findLast(({ node }) => node !== leader)?.node ?? leader }
+    const wanted = typeof selector === 'number' ? candidates[selector % candidates.length] : byRole[selector]
+    const node = candidates.find((candidate) => candidate === wanted) ?? candidates[0]
+    precondition(node !== undefined, 'there is a node to select')
+    return node
+  }
+
+  /** Lets `ms` pass, or less if `isDone` returns true after a tick. Returns whether it did. */
+  pass(ms: number, isDone: () => boolean = () => false, { tickMs = defaultTickMs } = {}): boolean {
+    for (let leftMs = ms; leftMs > 0 && !isDone(); leftMs -= tickMs) {
+      this.recorder.advance(Math.min(tickMs, leftMs))
+      this.network.flap()
+      for (const client of this.#clients.values()) client.act()
+      for (const probe of this.#probes) this.#continueProbe(probe)
+      this.onTick()
+    }
+    return isDone()
+  }
+
+  /** Ends all cuts, also those between the clients and the nodes. */
+  heal(): void {
+    this.network.heal()
+    for (const name of clientNames) this.client(name).confine(this.recorder.nodes)
+  }
+
+  /** The running nodes in the majority of a clean split, if they are a quorum. Otherwise it is empty. */
+  get runningMajority(): readonly NodeId[] {
+    const running = this.machines.filter(({ isUp, process }) => isUp && process?.isPaused === false)
+    const nodes = running.map(({ id }) => id).filter((id) => this.network.majority.includes(id))
+    return nodes.length > this.machines.length / 2 ? nodes : []
+  }
+
+  /** Lets the split last until a new client has got an unused lock at each node of the running majority. */
+  probeMajority(): void {
+    const probes = this.runningMajority.map((node) =>
+      this.#startProbe('majority', node, `unused${this.#probes.length + 1}`),
+    )
+    this.pass(electionBoundMs + defaultTickMs, () => probes.every(({ hasHeldLock }) => hasHeldLock))
+  }
+
+  /**
+   * Ends every fault, and waits for the recovery. The clients stop renewing, and release their locks. New clients then
+   * need every lock and every node, and all calls need a response.
+   */
+  recover(): void {
+    this.#endFaults()
+    for (const client of this.#clients.values()) client.finish()
+    const hasConverged = this.pass(electionBoundMs, () => this.#hasConverged())
+    assert(hasConverged, `L3: ${electionBoundMs / 1000} s after the healing, not all nodes follow one leader`)
+    this.#readEverything()
+    for (const [position, node] of this.recorder.nodes.entries())
+      this.#startProbe('recovery', node, lockNames[position % lockNames.length] ?? 'a')
+    const { calls, reads } = this.recorder
+    const isQuiet = () =>
+      [...this.#clients.values()].every(({ isIdle }) => isIdle) &&
+      !calls.some(isPending) &&
+      reads.every(({ tracked }) => tracked.token !== 'waiting')
+    if (this.pass(recoveryBoundMs + defaultTickMs, isQuiet)) this.#readEverything()
+  }
+
+  #endFaults(): void {
+    this.heal()
+    for (const { id, isUp, process } of this.machines) {
+      if (!isUp) this.recorder.start(id)
+      else if (process?.isPaused === true) this.recorder.resume(id)
+    }
+    this.#healedAt = this.recorder.now
+  }
+
+  /** Whether all nodes follow one leader, and have applied the whole log. */
+  #hasConverged(): boolean {
+    const { leader, raftChecks } = this.recorder.script.world
+    return this.machines.every(({ node }) => {
+      const replica = node?.replica
+      return leader !== null && replica?.leader === leader.id && replica.appliedIndex === raftChecks.lastCommitted
+    })
+  }
+
+  /** Reads every lock at every node, so that the checker can compare them with what the clients rely on. */
+  #readEverything(): void {
+    const reads = this.recorder.nodes.flatMap((node) => lockNames.map((lock) => this.recorder.read(node, lock)))
+    const areAnswered = this.pass(readBoundMs, () => reads.every(hasSucceeded))
+    assert(areAnswered, `L3: the healed cluster did not serve a read within ${readBoundMs / 1000} s`)
+  }
+
+  #startProbe(of: Probe['of'], node: NodeId, lock: string): Client {
+    const name = `probe${this.#probes.length + 1}`
+    const client = new Client(name, this.recorder, { usesSessions: false, node })
+    this.#clients.set(name, client)
+    client.confine([node])
+    const probe = { client: name, node, lock, of, startedAt: this.recorder.now }
+    this.#probes.push(probe)
+    this.#continueProbe(probe)
+    return client
+  }
+
+  /** A probe needs a second request if its first grant expires before its node learns of it. */
+  #continueProbe({ client: name, node, lock }: Probe): void {
+    const client = this.client(name)
+    if (client.isIdle && !client.hasHeldLock) client.acquire(lock, node, { waitMs: waitMaxMs, holdMs: 0 })
+  }
+}

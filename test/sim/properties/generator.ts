@@ -1,0 +1,181 @@
+// The fast-check generator of schedules. A lock passes on during a partition only if a holder, a rival, a cut and enough
+// time come together, and independent steps seldom do that. So the generator draws whole episodes: calls, a partition,
+// calls on both sides, and the healing. Independent steps come between and within the episodes.
+import { fc } from '../../support/fast-check.ts'
+import { clientNames, conditions, lockNames, shapes, waitMaxMs } from './schedule.ts'
+import type { ClientStep, Condition, NodeSelector, PartitionStep, Schedule, Step } from './schedule.ts'
+import { ShrinkingSchedules } from './shrinking.ts'
+
+/** Draws each arbitrary in proportion to its weight. */
+function weighted<T>(...choices: (readonly [weight: number, arbitrary: fc.Arbitrary<T>])[]): fc.Arbitrary<T> {
+  return fc.oneof(...choices.map(([weight, arbitrary]) => ({ weight, arbitrary })))
+}
+
+function listOf<T>(item: fc.Arbitrary<T>, minLength: number, maxLength: number): fc.Arbitrary<T[]> {
+  return fc.array(item, { minLength, maxLength, size: 'max' })
+}
+
+/** Every number of candidates, from one to five, divides the size of this range. */
+const index = fc.nat(59)
+const node = weighted<NodeSelector>([2, fc.constant('leader')], [1, fc.constant('formerLeader')], [4, index])
+const client = fc.constantFrom(...clientNames)
+/** Most requests are for the first lock, so that its queue has several waiters. */
+const lock = fc.constantFrom(...lockNames, 'a', 'a', 'b')
+/** From 2 ms to more than the time after which the leader declares a node lost (H12). */
+const anyMs = weighted(
+  [30, fc.constantFrom(2, 10, 50, 300)],
+  [3, fc.constantFrom(1500, 4000)],
+  [1, fc.constant(12_000)],
+)
+
+// ---- single steps
+
+const acquire: fc.Arbitrary<Step> = fc.record({
+  kind: fc.constant('acquire'),
+  client,
+  lock,
+  at: node,
+  waitMs: weighted([6, fc.constant(waitMaxMs)], [1, fc.constant(700)], [1, fc.constant(0)]),
+  holdMs: fc.constantFrom(null, null, 0, 200, 1000),
+})
+
+const read: fc.Arbitrary<Step> = fc.record({ kind: fc.constant('read'), lock, at: node })
+
+function clientStep(kind: ClientStep['kind']): fc.Arbitrary<Step> {
+  return fc.record({ kind: fc.constant(kind), client, lock, at: node })
+}
+
+const call = weighted(
+  [14, acquire],
+  [8, read],
+  [5, clientStep('release')],
+  [3, clientStep('retry')],
+  [2, clientStep('hangUp')],
+  [1, clientStep('renew')],
+  [1, clientStep('giveUp')],
+  [1, clientStep('closeSession')],
+  [1, clientStep('kill')],
+)
+
+const machineFault = weighted<Step>(
+  [3, fc.record({ kind: fc.constant('crash'), at: node, isPowerLoss: fc.boolean() })],
+  [3, fc.constant({ kind: 'restart' })],
+  [2, fc.record({ kind: fc.constant('pause'), at: node, ms: fc.oneof(anyMs, fc.constant(1500)) })],
+)
+
+const linkFault = weighted<Step>(
+  [1, fc.record({ kind: fc.constant('isolate'), at: node })],
+  [2, fc.record({ kind: fc.constantFrom('cutLink', 'cutOneWay', 'reset'), from: node, to: node })],
+  [1, fc.constant({ kind: 'heal' })],
+)
+
+const pass: fc.Arbitrary<Step> = fc.record({ kind: fc.constant('pass'), ms: anyMs })
+const independentStep = weighted([6, call], [4, pass], [2, machineFault], [2, linkFault])
+
+// ---- episodes
+
+const partition: fc.Arbitrary<PartitionStep> = fc.record({
+  kind: fc.constant('partition'),
+  // A leader in the minority is the case in which the most can go wrong.
+  shape: fc.constantFrom(...shapes, 'leaderInMinority', 'leaderInMinority'),
+  firstFollower: index,
+  leaderAt: index,
+  variant: index,
+  confined: weighted<PartitionStep['confined']>(
+    [2, fc.record({ w: index, x: index, y: index, z: index }, { requiredKeys: [] })],
+    [1, fc.constant('holdersApart')],
+  ),
+})
+
+/**
+ * An election takes 0.5 to 1 s, and the TTL is 2 s. A partition ends before the election, before the TTL has passed,
+ * after both, or after the leader has declared the other side lost (H12).
+ */
+const partitionMs = weighted(
+  [8, fc.constant(250)],
+  [12, fc.constant(1400)],
+  [19, fc.constant(3600)],
+  [1, fc.constant(12_000)],
+)
+
+/** Calls at the same instant, which race with each other and with whatever comes next. */
+const burst = listOf(weighted([12, call], [1, machineFault]), 0, 4)
+
+/** Steps at random times within `ms`. */
+function spreadOver(ms: number): fc.Arbitrary<Step[]> {
+  const timed = fc.record({
+    offsetMs: fc.nat(ms / 10).map((tens) => 10 * tens),
+    step: weighted([15, call], [1, machineFault]),
+  })
+  return listOf(timed, 1, 3 + Math.min(9, Math.floor(ms / 300))).map((drawn) => {
+    const steps: Step[] = []
+    let elapsedMs = 0
+    for (const { offsetMs, step } of drawn.toSorted((a, b) => a.offsetMs - b.offsetMs)) {
+      steps.push({ kind: 'pass', ms: offsetMs - elapsedMs }, step)
+      elapsedMs = offsetMs
+    }
+    return [...steps, { kind: 'pass', ms: ms - elapsedMs }]
+  })
+}
+
+/** For a moment after an election, the former leader may still consider itself the leader. Both get calls. */
+const election = concat(burst, fc.constant([{ kind: 'awaitElection', ms: 1100 }]), burst)
+
+/** What happens while a partition lasts for about `ms`. */
+function during(ms: number): fc.Arbitrary<Step[]> {
+  if (ms < 1000) return concat(burst, spreadOver(ms))
+  return concat(election, spreadOver(ms - 1000), fc.constant([{ kind: 'probeMajority' }]))
+}
+
+function concat(...parts: fc.Arbitrary<Step[]>[]): fc.Arbitrary<Step[]> {
+  return fc.tuple(...parts).map((lists) => lists.flat())
+}
+
+function pause(...durationsMs: number[]): fc.Arbitrary<Step[]> {
+  return fc.constantFrom(...durationsMs).map((ms) => [{ kind: 'pass', ms }])
+}
+
+/** Without a healing, the next partition follows directly. */
+const healing = weighted<Step[]>(
+  [5, concat(fc.constant([{ kind: 'heal' }, { kind: 'restart' }]), burst, pause(0, 20, 300, 1200))],
+  [1, fc.constant([])],
+)
+
+/** A partition cuts the calls that precede it off before, during or just after their commit. */
+const instant = pause(0, 2, 4, 10, 40)
+
+const steadyPartition = concat(instant, listOf(partition, 1, 1), partitionMs.chain(during))
+
+/** Each new leader is cut off in turn, so the logs diverge in several terms, as in Figure 8 of the Raft paper. */
+const movingPartition = listOf(
+  concat(
+    instant,
+    partition.map((step) => [{ ...step, shape: 'leaderInMinority' }]),
+    burst,
+    election,
+  ),
+  1,
+  4,
+).map((splits) => splits.flat())
+
+const episode = concat(
+  listOf(acquire, 2, 5),
+  pause(20, 100),
+  burst,
+  weighted([4, steadyPartition], [1, movingPartition]),
+  healing,
+)
+
+/** An episode, and the independent steps that follow it. */
+const round = concat(episode, weighted([1, fc.constant([])], [1, listOf(independentStep, 1, 12)]))
+
+const drawnSchedules: fc.Arbitrary<Schedule> = fc.record({
+  members: fc.constantFrom(3, 3, 5),
+  seed: fc.nat(9999),
+  conditions: fc.subarray(Object.keys(conditions) as Condition[], { maxLength: 3 }),
+  withSession: fc.subarray([...clientNames]),
+  steps: listOf(round, 2, 3).map((rounds) => rounds.flat().filter((step) => step.kind !== 'pass' || step.ms > 0)),
+})
+
+/** fast-check's bias toward small and extreme values would only skew the weights above. */
+export const schedules: fc.Arbitrary<Schedule> = new ShrinkingSchedules(fc.noBias(drawnSchedules))

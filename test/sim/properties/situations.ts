@@ -1,0 +1,141 @@
+// Finds the situations that a run has reached. A property that passes says little if no lock ever changed hands, so the
+// report counts them, and the run with the fixed seed fails if one is never reached.
+import { defaultRaftOptions } from '../../../src/raft/options.ts'
+import type { Cluster } from './cluster.ts'
+import { grantsOf, holdsOf, includes, resultOf, showsSessionEnd } from './history.ts'
+import type { Call, Hold, Partition } from './history.ts'
+import { ttlMs } from './schedule.ts'
+import type { Shape } from './schedule.ts'
+
+export const shapeLabels = {
+  leaderInMinority: 'A split with the leader in the minority',
+  leaderInMajority: 'A split with the leader in the majority',
+  noMajority: 'A split without a majority',
+  bridge: 'A bridge between two sides',
+  ring: 'A ring',
+  oneWay: 'One-way cuts',
+  flapping: 'A flapping link',
+} as const satisfies Record<Shape, string>
+
+export const situationLabels = {
+  brief: 'A partition ends before the election timeout',
+  outlastsTtl: 'A partition outlasts the TTL',
+  handover: 'A lock passes to another client',
+  handoverInPartition: 'A lock passes on during a partition',
+  takeover: 'The majority takes over from a holder in the minority',
+  bothLeadersCalled: 'A former leader and its successor both get calls',
+  minorityAsked: 'The minority is asked for a lock',
+  majorityProbed: 'The majority is asked for an unused lock',
+  severalWaiters: 'Several waiters queue for one lock',
+  severalLocks: 'A session holds several locks',
+  sessionEndsWithLock: 'A session ends while it holds a lock',
+  nodeFault: 'A node is down or frozen during a partition',
+} as const
+
+export type Situation = Shape | keyof typeof situationLabels
+
+/** Watches a cluster for the situations that leave no trace in its history. */
+export class SituationObserver {
+  readonly #cluster: Cluster
+  readonly #observed = new Set<Situation>()
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+    cluster.onTick = () => this.#observe()
+  }
+
+  /** The situations so far. */
+  get reached(): ReadonlySet<Situation> {
+    const { calls, partitions, probes } = this.#cluster.history
+    const holds = holdsOf(calls)
+    const handovers = handoversOf(holds)
+    // A partition that is replaced at once has had no effect.
+    const lasting = partitions.filter(({ from, until }) => until > from)
+    const inHistory = {
+      brief: lasting.some(({ from, until }) => until - from < defaultRaftOptions.electionTimeoutMinMs),
+      outlastsTtl: lasting.some(({ from, until }) => until - from > ttlMs),
+      handover: handovers.length > 0,
+      handoverInPartition: lasting.some((partition) => handovers.some((each) => isWithin(partition, each))),
+      takeover: lasting.some((split) =>
+        handovers.some((each) => isWithin(split, each) && isTakeover(split, each, calls)),
+      ),
+      bothLeadersCalled: lasting.some((partition) => this.#areBothLeadersCalled(partition)),
+      minorityAsked: lasting.some((split) =>
+        calls.some((call) => call.kind === 'acquire' && isAtMinority(split, call)),
+      ),
+      majorityProbed: probes.some(({ of }) => of === 'majority'),
+      severalLocks: holds.some((hold) => holds.some((other) => isHeldTogether(hold, other))),
+      sessionEndsWithLock: hasSessionEndedWithLock(calls),
+    }
+    const situations = Object.keys(inHistory) as (keyof typeof inHistory)[]
+    return new Set([
+      ...this.#observed,
+      ...lasting.map(({ shape }) => shape),
+      ...situations.filter((situation) => inHistory[situation]),
+    ])
+  }
+
+  #observe(): void {
+    const { machines, network, recorder } = this.#cluster
+    if (network.isPartitioned && machines.some(({ isUp, process }) => !isUp || process?.isPaused === true))
+      this.#observed.add('nodeFault')
+    for (const { queue } of recorder.script.world.lockChecks.state.locks.values())
+      if (queue.length > 1) this.#observed.add('severalWaiters')
+  }
+
+  #areBothLeadersCalled(partition: Partition): boolean {
+    const { elections, history } = this.#cluster
+    return elections.some(({ node: successor, at }, position) => {
+      const former = elections[position - 1]?.node
+      if (former === successor || !includes(partition, at)) return false
+      const afterward = { from: at, until: partition.until }
+      const called = [...history.calls, ...history.reads].filter(({ tracked }) => includes(afterward, tracked.sentAt))
+      return [former, successor].every((leader) => called.some(({ node }) => node === leader))
+    })
+  }
+}
+
+interface Handover {
+  readonly former: Hold
+  readonly next: Hold
+}
+
+/** Probes do not count, because every recovery has them. */
+function handoversOf(holds: readonly Hold[]): readonly Handover[] {
+  const ofClients = holds.filter(({ grant }) => !grant.client.startsWith('probe'))
+  return ofClients.flatMap((next, position) => {
+    const former = ofClients.slice(0, position).findLast(({ grant }) => grant.lock === next.grant.lock)
+    return former === undefined || former.grant.client === next.grant.client ? [] : { former, next }
+  })
+}
+
+/** The former holder still relied on the lock in the same partition in which the next one got it. */
+function isWithin(partition: Partition, { former, next }: Handover): boolean {
+  return former.until > partition.from && includes(partition, next.from)
+}
+
+/** The former holder called the minority, and its lock passed on without a release. */
+function isTakeover(split: Partition, { former: { grant } }: Handover, calls: readonly Call[]): boolean {
+  const ofHolder = calls.filter(({ client }) => client === grant.client)
+  const isRelease = (call: Call) => call.kind === 'release' && call.token === grant.token
+  return (
+    ofHolder.some((call) => isAtMinority(split, call)) &&
+    !ofHolder.some((call) => isRelease(call) && resultOf(call)?.kind === 'released')
+  )
+}
+
+function isAtMinority(split: Partition, { node, tracked }: Call): boolean {
+  return split.majority?.includes(node) === false && includes(split, tracked.sentAt)
+}
+
+function isHeldTogether({ grant, from }: Hold, other: Hold): boolean {
+  return (
+    grant.session !== null && grant.session === other.grant.session && grant !== other.grant && includes(other, from)
+  )
+}
+
+function hasSessionEndedWithLock(calls: readonly Call[]): boolean {
+  const ended = new Set(calls.flatMap((call) => ('session' in call && showsSessionEnd(call) ? call.session : [])))
+  const released = new Set(calls.flatMap((call) => (call.kind === 'release' ? call.token : [])))
+  return grantsOf(calls).some(({ session, token }) => session !== null && ended.has(session) && !released.has(token))
+}

@@ -1,0 +1,199 @@
+// Executes the steps of a schedule, and describes each in a sentence that names the nodes that it really concerned.
+import { unreachable } from '../../../src/base/assert.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
+import { outcomeOf } from '../world/script.ts'
+import type { Cluster } from './cluster.ts'
+import { hasSucceeded, resultOf } from './history.ts'
+import type { Call } from './history.ts'
+import { clientNames, waitMaxMs } from './schedule.ts'
+import type { AcquireStep, ClientStep, MachineStep, NetworkStep, PartitionStep, Step } from './schedule.ts'
+import { between, groupInWords, layoutOf } from './shapes.ts'
+import { listInWords, timeInWords } from './words.ts'
+
+export class StepRunner {
+  readonly #cluster: Cluster
+  /** A sentence also tells what came of its step, so it is composed when the run has ended. */
+  readonly #narration: { readonly at: number; readonly compose: () => string }[] = []
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** One line for each step that has had an effect, with its virtual time. */
+  get sentences(): readonly string[] {
+    return this.#narration.map(({ at, compose }) => `${timeInWords(at).padStart(8)}  ${compose()}`)
+  }
+
+  /** Skips a step that does not apply in the current state. */
+  execute(step: Step): void {
+    switch (step.kind) {
+      case 'pass':
+        this.#tell(() => `${step.ms} ms pass.`)
+        this.#cluster.pass(step.ms)
+        return
+      case 'awaitElection':
+        return this.#awaitElection(step.ms)
+      case 'probeMajority':
+        return this.#probeMajority()
+      case 'partition':
+        return this.#partition(step)
+      case 'isolate':
+      case 'cutLink':
+      case 'cutOneWay':
+      case 'reset':
+      case 'heal':
+        return this.#changeLinks(step)
+      case 'crash':
+      case 'restart':
+      case 'pause':
+        return this.#changeMachines(step)
+      case 'read':
+        return this.#read(step.lock, this.#cluster.select(step.at))
+      case 'acquire':
+        return this.#acquire(step)
+      case 'retry':
+      case 'release':
+      case 'renew':
+      case 'hangUp':
+      case 'giveUp':
+      case 'closeSession':
+      case 'kill':
+        return this.#actAsClient(step)
+      default:
+        return unreachable(step)
+    }
+  }
+
+  #tell(compose: () => string): void {
+    this.#narration.push({ at: this.#cluster.recorder.now, compose })
+  }
+
+  #awaitElection(ms: number): void {
+    const { elections } = this.#cluster
+    const count = elections.length
+    const endsAt = this.#cluster.recorder.now + ms
+    this.#tell(() => {
+      const next = elections[count]
+      return next !== undefined && next.at <= endsAt
+        ? `Time passes until ${next.node} wins an election.`
+        : `${ms} ms pass.`
+    })
+    // Short ticks let the next steps meet a leader that has committed nothing yet.
+    this.#cluster.pass(ms, () => elections.length > count, { tickMs: 1 })
+  }
+
+  #probeMajority(): void {
+    const nodes = this.#cluster.runningMajority
+    if (nodes.length === 0) return
+    this.#tell(
+      () => `New clients request unused locks at ${groupInWords(nodes)}, and the split lasts until they have them.`,
+    )
+    this.#cluster.probeMajority()
+  }
+
+  #partition(step: PartitionStep): void {
+    const cluster = this.#cluster
+    const { nodes } = cluster.recorder
+    const leader = cluster.select('leader')
+    const layout = layoutOf(step, nodes, leader)
+    cluster.network.partition(step.shape, layout)
+    const confinements = []
+    for (const name of clientNames) {
+      const client = cluster.client(name)
+      const sideByRole = client.hasGrant ? 0 : 1
+      const index = step.confined === 'holdersApart' ? sideByRole : step.confined[name]
+      const side = index === undefined ? undefined : layout.sides[index % layout.sides.length]
+      client.confine(side ?? nodes)
+      if (side !== undefined) confinements.push(`Client ${name} reaches only ${groupInWords(side)}.`)
+    }
+    const sentences = [layout.sentence, `${leader} was the leader.`, ...confinements]
+    this.#tell(() => sentences.join(' '))
+  }
+
+  #changeLinks(step: Exclude<NetworkStep, PartitionStep>): void {
+    const cluster = this.#cluster
+    const { network, recorder } = cluster
+    if (step.kind === 'heal') {
+      if (!network.isWhole) this.#tell(() => 'The network heals.')
+      return cluster.heal()
+    }
+    if (step.kind === 'isolate') {
+      const node = cluster.select(step.at)
+      this.#tell(() => `${node} is cut off from all other nodes.`)
+      return network.cut(between([node], recorder.nodes))
+    }
+    const from = cluster.select(step.from)
+    const to = cluster.select(step.to)
+    if (from === to) return
+    if (step.kind === 'cutLink') {
+      this.#tell(() => `${from} and ${to} are cut off from each other.`)
+      network.cut(between([from], [to]))
+    } else if (step.kind === 'cutOneWay') {
+      this.#tell(() => `Nothing gets from ${from} to ${to}.`)
+      network.cut([[from, to]])
+    } else {
+      this.#tell(() => `The connections between ${from} and ${to} are reset.`)
+      recorder.reset(from, to)
+    }
+  }
+
+  #changeMachines(step: MachineStep): void {
+    const { machines, recorder } = this.#cluster
+    const stopped = machines.filter(({ isUp }) => !isUp).map(({ id }) => id)
+    if (step.kind === 'restart') {
+      if (stopped.length > 0)
+        this.#tell(() => `${listInWords(stopped)} ${stopped.length > 1 ? 'start' : 'starts'} again.`)
+      for (const node of stopped) recorder.start(node)
+      return
+    }
+    const node = this.#cluster.select(step.at)
+    if (stopped.includes(node)) return
+    if (step.kind === 'crash') {
+      this.#tell(() => `${node} ${step.isPowerLoss ? 'loses power' : 'is killed'}.`)
+      recorder.crash(node, step.isPowerLoss)
+    } else {
+      this.#tell(() => `${node} freezes for ${step.ms} ms.`)
+      recorder.pause(node, step.ms)
+    }
+  }
+
+  #read(lock: string, node: NodeId): void {
+    const read = this.#cluster.recorder.read(node, lock)
+    this.#tell(() => {
+      const { token, repliedAt } = read.tracked
+      const shown = token === null ? 'no holder' : `token ${token}`
+      const result = hasSucceeded(read) ? ` It shows ${shown} at ${timeInWords(repliedAt)}.` : ''
+      return `A read of lock ${lock} is sent to ${node}.${result}`
+    })
+  }
+
+  #acquire({ client: name, lock, at, waitMs, holdMs }: AcquireStep): void {
+    const client = this.#cluster.client(name)
+    const node = this.#cluster.select(at, client.reachable)
+    const { isDuplicate, attempts } = client.acquire(lock, node, { waitMs, holdMs })
+    if (isDuplicate) return this.#tell(() => `Client ${name} sends its request for lock ${lock} again, to ${node}.`)
+    const waiting = waitMs === waitMaxMs ? '' : ` with a wait of ${waitMs} ms`
+    const holding = holdMs === null ? '' : `, to hold it for ${holdMs} ms`
+    this.#tell(() => `Client ${name} requests lock ${lock} at ${node}${waiting}${holding}.${outcomeInWords(attempts)}`)
+  }
+
+  /** If the step does not apply to its own client, the next client to which it applies takes it. */
+  #actAsClient({ kind, client: preferred, lock, at }: ClientStep): void {
+    const first = clientNames.indexOf(preferred)
+    for (const name of [...clientNames.slice(first), ...clientNames.slice(0, first)]) {
+      const client = this.#cluster.client(name)
+      const action = client.perform(kind, lock, this.#cluster.select(at, client.reachable))
+      if (action !== null) return this.#tell(() => `Client ${name} ${action}.`)
+    }
+  }
+}
+
+function outcomeInWords(attempts: readonly Call[]): string {
+  for (const attempt of attempts) {
+    const result = resultOf(attempt)
+    const at = timeInWords(attempt.tracked.repliedAt)
+    if (result?.kind === 'granted') return ` It gets token ${result.token} from ${attempt.node} at ${at}.`
+    if (result?.kind === 'rejected') return ` It gets ${outcomeOf(attempt.tracked)} at ${at}.`
+  }
+  return ''
+}

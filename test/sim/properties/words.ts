@@ -1,0 +1,12 @@
+// Formats times and lists for the sentences of a report.
+
+/** A virtual time. */
+export function timeInWords(ms: number): string {
+  return `${(ms / 1000).toFixed(3)} s`
+}
+
+/** Joins the items as in "x, y and z". */
+export function listInWords(items: readonly string[]): string {
+  if (items.length < 2) return items.join()
+  return `${items.slice(0, -1).join(', ')} and ${items.at(-1)}`
+}
