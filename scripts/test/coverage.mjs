@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { exitCodeOf } from '../programs.mjs'
 import { cache } from '../system-packages.mjs'
 import { run } from './runner.mjs'
 
@@ -39,7 +40,7 @@ function reportPython(directory) {
   const python = join(cache, 'holdfast-python/venv-newest/bin/python')
   const env = { ...process.env, COVERAGE_FILE: join(directory, '.coverage') }
   const coverage = (/** @type {string[]} */ ...args) =>
-    spawnSync(python, ['-m', 'coverage', ...args], { cwd: 'clients/python', env, stdio: 'inherit' }).status ?? 1
+    exitCodeOf(python, spawnSync(python, ['-m', 'coverage', ...args], { cwd: 'clients/python', env, stdio: 'inherit' }))
   return coverage('combine', '--quiet') || coverage('report')
 }
 
