@@ -93,6 +93,11 @@ export class Cluster {
     return response.body as Response
   }
 
+  /** The drill's network loses no packets, so none of its faults may make a node suspect the MTU. */
+  get mtuWarnings(): readonly string[] {
+    return this.nodes.flatMap(({ log }) => log.match(/^.*\bMTU\b.*$/gm) ?? [])
+  }
+
   member(role: 'leader' | 'follower'): Promise<ClusterNode> {
     return until('a leader is known', async () => {
       const { leader } = await this.request<{ leader: string | null }>('cluster')

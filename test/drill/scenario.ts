@@ -26,6 +26,7 @@ export async function prepareDrill(root: Test): Promise<(t: Test, scenario: Scen
     const services: Service[] = []
     for (const client of clients) services.push(await Service.create(t, { cluster, postgres, client, route: 'direct' }))
     await Promise.all(services.map((service) => check(t, scenario, service)))
+    t.same(cluster.mtuWarnings, [], 'no node suspects the MTU')
   }
 }
 

@@ -85,6 +85,7 @@ export async function playSeed(t: Test, clients: readonly Client[], { seed, isSh
     })
   }
   if (!hasFailed()) await deployment.forEach(shutDown)
+  t.same(cluster.mtuWarnings, [], 'no node suspects the MTU')
   if (hasFailed()) t.comment(`The logs and ledgers are in ${saveEvidence(seed, cluster, services)}.`)
   for (const { title, problems } of services) {
     for (const problem of problems) t.comment(`${title}: ${problem}`)
