@@ -317,6 +317,20 @@ export const suites = [
     coverage: false,
   },
   {
+    name: 'runtimes',
+    about: 'the Node.js client on Bun and Deno: the conformance suite, and both tarballs under faults',
+    part: 'integrations',
+    directory: 'conformance/runtimes/',
+    releaseNeeds: [
+      linux,
+      debian('openssl'),
+      npmPackages('holdfast-runtimes', 'test/conformance/runtimes/packages.json'),
+    ],
+    before: pack,
+    hoursMax: 1,
+    coverage: false,
+  },
+  {
     name: 'redis',
     about: 'the Redis protocol with real client libraries, and beside a real Redis',
     part: 'integrations',
