@@ -4,6 +4,7 @@ import { asError } from '../../src/base/assert.ts'
 import { fc } from '../support/fast-check.ts'
 import { rethrowHarnessError } from '../support/harness-error.ts'
 import { createRandom } from '../support/random.ts'
+import { checkAimedHistory, checkAimedViews } from './aimed/property.ts'
 import { anyWorkBudget, checkBacklogs } from './backlog-property.ts'
 import { Disk } from './disk.ts'
 import { checkEvictions } from './eviction-property.ts'
@@ -54,6 +55,8 @@ export function runTableSeed(seed: number, { shrinks = false } = {}): string | n
       fc.property(fc.noShrink(fc.nat()), (history) => checkEvictions(createRandom(history))),
       { numRuns: 1, ...options },
     ),
+    fc.check(fc.property(fc.noShrink(fc.nat()), checkAimedHistory), { numRuns: 4, ...options }),
+    fc.check(fc.property(fc.noShrink(fc.nat()), checkAimedViews), { numRuns: 2, ...options }),
   ].find(({ failed }) => failed)
   if (failure === undefined) return null
   rethrowHarnessError(failure.errorInstance, `seed ${seed} of the lock table`)
