@@ -369,3 +369,13 @@ t.test('only a whole ISO date or time counts as a dated name', async (t) => {
   const others = ['2026', '20261224', '20261224030000', '2026-13-01', '2026-12-24-add-users', 'v2026-12-24']
   t.same([...dated, ...others].filter(isDateOrTime), dated)
 })
+
+t.test('L1 confirming an unattended grant keeps it, and other leases still expire on time', async (t) => {
+  const table = new Table()
+  const attempt = table.acquire({ requestId: 'run', once: 'tonight', mustConfirm: true, ttlMs: 60_000 })
+  table.withdraw(attempt, 'run')
+  table.hold({ lock: 'other', ttlMs: 5000 })
+  table.send({ kind: 'confirmRun', lock: asLockName('x'), token: asToken(1) })
+  table.at(5000)
+  t.same([table.holder('x'), table.holder('other')], [1, null])
+})
