@@ -25,6 +25,7 @@ export class OperatorHarness {
   readonly finalizations: Finalizations
   readonly table = createState(defaultLimits)
   readonly peerVersions: PeerVersions
+  readonly deps: OperatorDeps
   readonly cutOff = new Set<NodeId>()
   read = (request: ReadRequest): void => request.ready()
 
@@ -55,6 +56,7 @@ export class OperatorHarness {
         else this.sent.push(`${to}: ${kind} ${JSON.stringify(fields)}`)
       },
     }
+    this.deps = deps
     this.transfers = new Transfers({ ...deps, fitness: { successor: () => null } })
     this.replacements = new Replacements(deps)
     this.finalizations = new Finalizations(deps)
