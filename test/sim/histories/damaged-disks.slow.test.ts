@@ -298,6 +298,7 @@ t.test("S7 a member whose lock table differs from the majority's stops, and the 
   script.until(() => script.world.failures.has(b.id), 'it stops')
   t.equal(script.world.failures.get(b.id)?.code, 'diverged')
   t.match(script.world.failures.get(b.id)?.message, /differs from the state of the majority/)
+  t.match(script.world.failures.get(b.id)?.advice, /delete its subdirectory `state`/)
   t.ok(script.now - since < 3000, `after ${script.now - since} ms`)
   t.equal(script.world.failures.size, 1)
   t.ok(script.hold(a))
@@ -330,4 +331,6 @@ t.test('S7 when no two lock tables agree, all members stop 10 s later', async (t
   script.until(() => script.world.failures.size === 3, 'all stop')
   t.ok(script.now - since > 9000, `after ${script.now - since} ms`)
   for (const { id } of [a, b, c]) t.match(script.world.failures.get(id)?.message, /no majority agrees on one/)
+  // Any of these states may be the correct one, so no operator must be told to delete one.
+  for (const { id } of [a, b, c]) t.match(script.world.failures.get(id)?.advice, /^(?!.*delete).*restore a backup/)
 })
