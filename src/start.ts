@@ -1,13 +1,8 @@
-// The process of a node. It reads the configuration, then assembles and starts the stores, the node, the service
-// and the HTTP server. The client port opens before the node contacts its peers, and reports that it is not ready until
-// then. Unless the process is stopped gracefully, it exits with one explanatory line on stderr and an exit code from
-// server/exit-codes.ts.
-import { writeSync } from 'node:fs'
+// Assembles and starts a node. It reads the configuration, and then builds the stores, the node, the service and the HTTP
+// server. The client port opens before the node contacts its peers, and reports that it is not ready until then.
+// server/lifecycle.ts handles the signals and the shutdown.
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { setImmediate } from 'node:timers/promises'
-import { isatty } from 'node:tty'
-import { AccessFileError } from './access/access-file.ts'
 import { loadJose } from './access/issuer-keys.ts'
 import { ReloadingAccess } from './access/reloading-access.ts'
 import { formatAddress } from './base/address.ts'
@@ -19,23 +14,18 @@ import { hashRecord, expiredKeyRanges } from './codec/record.ts'
 import type { App } from './http/server.ts'
 import { defaultLimits } from './lockfsm/state/state.ts'
 import { newestClusterVersion, since } from './lockfsm/state/version.ts'
-import type { Failure } from './node/host/host.ts'
 import { createProcessHost, createVolume } from './node/host/process-host.ts'
 import { connectionsMaxByMemory, createMemory, tableBytesMax } from './node/host/process-memory.ts'
 import { createTcpWire } from './node/links/tcp.ts'
-import type { TcpWire } from './node/links/tcp.ts'
 import type { Restorable } from './node/membership/restore.ts'
 import { HoldfastNode } from './node/node.ts'
 import type { NodeDeps, NodeOptions } from './node/node.ts'
-import { SafeStop } from './node/operators/safe-stop.ts'
 import { defaultRaftOptions } from './raft/options.ts'
 import type { RedisServer } from './redis/server.ts'
 import { ConfigError, exposureWarning, isLoopback, readConfig } from './server/config.ts'
 import type { Config } from './server/config.ts'
-import { deletionBehind, handleDeletion, rejectMarker, waitUntilQuiet } from './server/deleted-data.ts'
-import type { Deletion } from './server/deleted-data.ts'
-import { exitCodes } from './server/exit-codes.ts'
-import type { ExitReason } from './server/exit-codes.ts'
+import { rejectMarker } from './server/deleted-data.ts'
+import { exitWithError } from './server/exit.ts'
 import { usage } from './server/flags.ts'
 import { optimizeEarlyWhileCalm } from './server/early-optimization.ts'
 import {
@@ -46,6 +36,8 @@ import {
   notifySystemdWhenReady,
   runWhen,
 } from './server/process-setup.ts'
+import { Lifecycle } from './server/lifecycle.ts'
+import type { NodeParts } from './server/lifecycle.ts'
 import type { RedisPorts } from './server/redis-flags.ts'
 import { unknownVariableWarnings } from './server/unknown-variables.ts'
 import { resumeRestore, summaryOf, withPermissions } from './server/restore-file.ts'
@@ -55,22 +47,18 @@ import type { AuditSink } from './service/auth/audit.ts'
 import { whyNotReady } from './service/core/node-status.ts'
 import { processLoop } from './service/core/time-slice.ts'
 import type { Service } from './service/service.ts'
-import { BackupError } from './storage/backup-format.ts'
-import { FormatVersionError, LockedError } from './storage/damage.ts'
 import { BootstrapFile } from './storage/bootstrap-store.ts'
 import type { BootstrapRecord } from './codec/bootstrap-record.ts'
 import { readCertifiedHost, storeCertifiedHost } from './storage/certified-host.ts'
 import type { DirectoryObserver } from './storage/directory-watcher.ts'
 import { openLevelLogStore } from './storage/level-log-store.ts'
 import { openLevelStateStore, wipeState } from './storage/level-state-store.ts'
-import { DamagedError } from './storage/log-store.ts'
 import { defaultPreloadOptions } from './storage/preload.ts'
 import { keepDataPrivate } from './storage/private-directory.ts'
 import { DamagedStateError } from './storage/state-store.ts'
 import type { StateStore } from './storage/state-store.ts'
 import { createLog, writeReport } from './telemetry/log.ts'
 import type { Log } from './telemetry/log.ts'
-import { CredentialsError } from './tls/certificates.ts'
 import type { TlsPortName } from './tls/flags.ts'
 import { ReloadingCredentials } from './tls/reloading-credentials.ts'
 import { TlsPort } from './tls/tls-port.ts'
@@ -80,8 +68,6 @@ const frameBytesMax = 16 * 1024 * 1024
 /** The limit on data queued for a peer that does not read. A working link stays far below it. */
 const peerQueueBytesMax = 32 * 1024 * 1024
 const dialTimeoutMs = 2000
-const stopMs = 5000
-const sameSignalMs = 200
 /**
  * Limits on connections that have not completed a TLS handshake. Peers start theirs at once. Clients and load balancers
  * may open connections before they need them, and the connection limit already counts those.
@@ -90,52 +76,21 @@ const handshakeLimits = {
   peer: { firstByteTimeoutMs: 2000, pendingMax: 16 },
   http: { firstByteTimeoutMs: 60_000, pendingMax: Infinity },
 }
-/** During shutdown, the time for sending the last responses before all connections are closed. */
-const drainMs = 1000
 /** A smaller log is replayed within tens of milliseconds, so the node optimizes early from its start. */
 const longLogBytes = 1024 * 1024
-
-interface Process {
-  readonly config: Config
-  readonly log: Log
-  readonly node: HoldfastNode
-  readonly server: App
-  readonly redis: RedisServer | null
-  readonly wire: TcpWire
-  /** The access file and the certificates. */
-  readonly files: readonly { reload(): Promise<void> }[]
-}
-
-/** Null until everything is built. */
-let running: Process | null = null
-let stoppingSince = -Infinity
-let safeStop: SafeStop | null = null
-let exiting: Promise<never> | null = null
 
 export function start(): void {
   if (isTrialRestore(process.argv.slice(2))) return void runTrialRestore(process.argv.slice(2))
   if (process.argv.includes('--help') || process.argv.includes('-h')) return void process.stdout.write(`${usage()}\n`)
   if (process.argv.includes('--version')) return void process.stdout.write(`${ownRelease}\n`)
-  process.on('uncaughtException', exitWithBug)
-  process.on('unhandledRejection', exitWithBug)
-  // Write errors are ignored, so that the node survives a restart of the process that reads its log.
-  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
-  process.on('SIGTERM', onTerminate)
-  process.on('SIGINT', onSignal)
-  // A terminal that has been closed sends SIGHUP too, and from then on is no longer recognized as a terminal.
-  const terminals = [1, 2].filter(isatty)
-  process.on('SIGHUP', () => (terminals.every(isatty) ? reloadFiles('SIGHUP') : hangUp()))
-  // Without a listener, Node.js would open its debugger, which has no authentication.
-  process.on('SIGUSR1', () => reloadFiles('SIGUSR1'))
+  const lifecycle = new Lifecycle()
+  lifecycle.installHandlers()
   // A process cannot exit while a DNS lookup is pending. A short timeout limits that delay if a name server is down.
   process.env['RES_OPTIONS'] ??= 'timeout:1'
-  assemble().then((parts) => {
-    running = parts
-    if (stoppingSince > -Infinity) stop(parts)
-  }, exitWithError)
+  assemble(lifecycle).then((parts) => lifecycle.onStarted(parts), exitWithError)
 }
 
-async function assemble(): Promise<Process> {
+async function assemble(lifecycle: Lifecycle): Promise<NodeParts> {
   const config = readConfig(process.argv.slice(2), process.env)
   const log = createLog(config.id, config.logLevel, config.logFormat)
   for (const warning of [...config.warnings, ...unknownVariableWarnings(process.env)]) log.warn(warning)
@@ -148,13 +103,14 @@ async function assemble(): Promise<Process> {
   const peerTls = await openTls('peer', config, log)
   const httpTls = await openTls('http', config, log)
   prepareDataDirectory(config, log)
-  const store = await openLevelLogStore(join(config.dataDirectory, 'log'), { observer: observerOf('log', config, log) })
+  const observerOf = directoryObservers(config, log, lifecycle)
+  const store = await openLevelLogStore(join(config.dataDirectory, 'log'), { observer: observerOf('log') })
   checkOwner(config, store.stored.meta?.node ?? config.id)
   const restored = record === null ? backup : await resumeRestore(config, record, store.stored.meta)
   checkInitialMembers(config, record)
   if (httpTls !== null) recordCertifiedHost(httpTls, config, log)
   const isUpgrading = bootstrapStore.read() !== null && store.version < since.requireAccess
-  const { state, resetState } = await openResettableState(config, log)
+  const { state, resetState } = await openResettableState(config, log, observerOf('state'))
   // Another thread now reads a large checkpoint. The slowest modules are loaded only here, so that the two overlap.
   const { Service } = await import('./service/service.ts')
   const { CronThread } = await import('./service/workers/cron-thread.ts')
@@ -169,7 +125,7 @@ async function assemble(): Promise<Process> {
   const host = createProcessHost({
     expectRecords,
     report: (report) => writeReport(log, report),
-    fatal: (failure) => exitAfterFailure(config, log, failure),
+    fatal: (failure) => lifecycle.exitAfterFailure(config, log, failure),
   })
   const volume = createVolume(config.dataDirectory)
   const tlsPorts = [httpTls, peerTls].filter((port) => port !== null)
@@ -356,19 +312,27 @@ function nodeSetup(config: Config, restored: Restorable | null): NodeOptions {
   }
 }
 
-function observerOf(database: 'log' | 'state', config: Config, log: Log): DirectoryObserver {
-  return {
+function directoryObservers(
+  config: Config,
+  log: Log,
+  lifecycle: Lifecycle,
+): (database: 'log' | 'state') => DirectoryObserver {
+  return (database) => ({
     otherFiles: database === 'log' ? [join(config.dataDirectory, 'founding')] : [],
-    deleted: (finding) => (exiting ??= exitAfterSignals(config, log, { database, finding })),
+    deleted: (finding) => lifecycle.onDeletion(config, log, { database, finding }),
     warn: (message) => log.warn(message),
-  }
+  })
 }
 
-async function openResettableState(config: Config, log: Log): Promise<Pick<NodeDeps, 'state' | 'resetState'>> {
+async function openResettableState(
+  config: Config,
+  log: Log,
+  observer: DirectoryObserver,
+): Promise<Pick<NodeDeps, 'state' | 'resetState'>> {
   const directory = join(config.dataDirectory, 'state')
   const options = {
     rules: { hashRecord, expiredKeyRanges },
-    observer: observerOf('state', config, log),
+    observer,
     // On one core, a second thread would only add work.
     ...(availableParallelism() > 1 && { preloading: defaultPreloadOptions }),
   }
@@ -410,149 +374,4 @@ async function readRestore({ restore, restorePolicy, access }: Config, log: Log)
       `this backup has no replicated identities, so those in ${access.file} are used. If the old cluster replicated its identities after the backup, keys that it revoked are valid again`,
     )
   return restored
-}
-
-/** The files are also polled, so a signal that arrives during startup can be ignored. */
-function reloadFiles(signal: NodeJS.Signals): void {
-  if (running === null) return
-  running.log.info(`received ${signal}: reloading the access file and the certificates, if they have changed`)
-  for (const file of running.files) void file.reload()
-}
-
-/** Ends the process by the signal's default action. Node.js 20 aborts in an ordinary exit if its terminal is gone. */
-function hangUp(): void {
-  process.removeAllListeners('SIGHUP')
-  process.kill(process.pid, 'SIGHUP')
-}
-
-/** With `--safe-stop`, SIGTERM first waits for the cluster. A supervisor that repeats the signal does not end the wait. */
-function onTerminate(): void {
-  if (running?.config.safeStop !== true || running.node.replica === null || stoppingSince > -Infinity) return onSignal()
-  if (safeStop !== null) return
-  const { config, log, node } = running
-  safeStop = new SafeStop({
-    self: config.id,
-    host: node.host,
-    replica: running.node.replica,
-    leaderlessMs: 10 * config.electionTimeoutMaxMs,
-    fullStopAfterMs: config.fullStopAfterMs,
-    warn: (message) => log.warn(message),
-    stop: () => {
-      if (stoppingSince === -Infinity) onSignal()
-    },
-  })
-  safeStop.attempt()
-}
-
-/** The first signal starts a graceful shutdown. A second one ends the process at once. */
-function onSignal(): void {
-  const now = performance.now()
-  // A terminal or a supervisor may signal both the process and its group; that counts as one signal.
-  if (now - stoppingSince < sameSignalMs) return
-  if (stoppingSince > -Infinity)
-    end('stop_cut_short', 'a second signal ended the process before its graceful shutdown was complete')
-  stoppingSince = now
-  setTimeout(() => end('stop_cut_short', `the graceful shutdown took longer than ${stopMs} ms`), stopMs)
-  if (running !== null) stop(running)
-}
-
-/** A Redis client cannot retry safely, so its commands are completed while the node still runs. */
-function stop(parts: Process): void {
-  parts.log.info('stopping')
-  if (parts.redis === null) stopNode(parts)
-  else parts.redis.drain(() => stopNode(parts))
-}
-
-/** The node first responds to every open call. The server then only has to close idle connections. */
-function stopNode({ log, node, server, redis, wire }: Process): void {
-  node.stop(() => {
-    setInterval(() => server.server.closeIdleConnections(), 50)
-    setTimeout(() => server.server.closeAllConnections(), drainMs)
-    Promise.all([server.close(), redis?.close(), wire.close()]).then(() => {
-      log.info('stopped')
-      process.exit(0)
-    }, exitWithError)
-  })
-}
-
-function exitAfterFailure(config: Config, log: Log, failure: Failure): never {
-  const deletion = deletionBehind(config, failure)
-  if (deletion === null) exitWithFailure(failure)
-  // After a failure, the event loop must not run again, and so no signal handler can. Without a handler, a request to stop
-  // ends the process during the wait, before it leaves a marker.
-  for (const signal of ['SIGTERM', 'SIGINT']) process.removeAllListeners(signal)
-  log.error(deletion.finding)
-  waitUntilQuiet(config.dataDirectory)
-  exitAfterDeletion(config, deletion)
-}
-
-/**
- * A script may ask the node to stop right after the deletion, and Node.js handles that signal only in the next complete
- * turn of the event loop. The damaged database confirms no write in that turn.
- */
-async function exitAfterSignals(config: Config, log: Log, deletion: Deletion): Promise<never> {
-  log.error(deletion.finding)
-  waitUntilQuiet(config.dataDirectory)
-  await setImmediate()
-  await setImmediate()
-  exitAfterDeletion(config, deletion)
-}
-
-function exitAfterDeletion(config: Config, deletion: Deletion): never {
-  exitWithFailure(handleDeletion(config, deletion, { isStopping: stoppingSince > -Infinity || safeStop !== null }))
-}
-
-function exitWithFailure({ code, message, advice }: Failure): never {
-  end(code, `${message}. ${advice}`)
-}
-
-/** Exits with the code for an error during startup or shutdown. */
-function exitWithError(error: unknown): never {
-  const code = error instanceof Error && 'code' in error ? String(error.code) : ''
-  if (error instanceof ConfigError)
-    end('config', [error.message, ...unknownVariableWarnings(process.env), '--help lists all flags'].join('. '))
-  if (error instanceof CredentialsError || error instanceof AccessFileError) end('config', error.message)
-  if (error instanceof LockedError) end('locked', error.message)
-  if (error instanceof FormatVersionError) end(error.code, error.message)
-  if (error instanceof BackupError) end('backup_damaged', `${textOf(error)}. Nothing was changed`)
-  if (error instanceof DamagedError) end('damaged', error.message)
-  if (code === 'EADDRINUSE')
-    end('address_in_use', `${textOf(error)}. Stop the process that listens there, or give this node another address`)
-  // These are error codes of the operating system and of LevelDB. Any other error is a bug.
-  if (/^(E[A-Z]+|LEVEL_[A-Z_]+)$/.test(code))
-    end('cannot_start', `${textOf(error)}. Remove the cause, then start the node again`)
-  exitWithBug(error)
-}
-
-/** The stack trace comes before the last line. */
-function exitWithBug(error: unknown): never {
-  if (error instanceof Error) writeLast(`${error.stack}\n`)
-  end('bug', `${textOf(error)}. This is a bug in Holdfast: please report it with the lines above`)
-}
-
-/** Writes the last line of the process. */
-function end(ending: ExitReason, message: string): never {
-  writeLast(`holdfast: ${ending}: ${message.replaceAll('\n', ' ')}\n`)
-  process.exit(exitCodes[ending].code)
-}
-
-/**
- * Writes to stderr synchronously, and retries for up to a second. A stream would lose the text if the pipe is full at
- * exit.
- */
-function writeLast(text: string): void {
-  let rest = Buffer.from(text)
-  for (let attempt = 0; attempt < 100 && rest.length > 0; attempt++) {
-    try {
-      rest = rest.subarray(writeSync(2, rest))
-    } catch (error) {
-      if (!(error instanceof Error && 'code' in error && error.code === 'EAGAIN')) return
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
-    }
-  }
-}
-
-function textOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error)
-  return error.cause instanceof Error ? `${error.message} (${error.cause.message})` : error.message
 }

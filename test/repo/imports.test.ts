@@ -47,7 +47,10 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
     values: ['service', 'api/limits.ts', 'access/access.ts'],
     types: ['api', 'node/node-interface.ts', 'node/host/host.ts', 'codec/status-frame.ts', 'tls'],
   },
-  server: { values: ['tls/flags.ts', 'access', 'storage', 'codec', 'raft', 'lockfsm', 'node'] },
+  server: {
+    values: ['tls/flags.ts', 'tls/certificates.ts', 'access', 'storage', 'codec', 'raft', 'lockfsm', 'node'],
+    types: ['http/server.ts', 'redis/server.ts', 'telemetry/log.ts'],
+  },
   'main.ts': { types: ['start.ts'] },
   'start.ts': {
     values: ['server', 'http', 'service', 'telemetry', 'node', 'storage', 'codec', 'lockfsm', 'raft', 'tls', 'access'],
