@@ -28,20 +28,16 @@ import { rejectMarker } from './server/deleted-data.ts'
 import { exitWithError } from './server/exit.ts'
 import { usage } from './server/flags.ts'
 import { optimizeEarlyWhileCalm } from './server/early-optimization.ts'
-import {
-  connectionsMaxByFiles,
-  disablePretenuring,
-  expectRecords,
-  limitHeapGrowth,
-  notifySystemdWhenReady,
-  runWhen,
-} from './server/process-setup.ts'
+import { connectionsMaxByFiles } from './server/file-limit.ts'
+import { disablePretenuring, expectRecords, limitHeapGrowth } from './server/garbage-collection.ts'
 import { Lifecycle } from './server/lifecycle.ts'
 import type { NodeParts } from './server/lifecycle.ts'
 import type { RedisPorts } from './server/redis-flags.ts'
 import { unknownVariableWarnings } from './server/unknown-variables.ts'
 import { resumeRestore, summaryOf, withPermissions } from './server/restore-file.ts'
 import { isTrialRestore, readWithinMemory, runTrialRestore } from './server/restore-memory.ts'
+import { runWhen } from './server/run-when.ts'
+import { notifySystemdWhenReady } from './server/systemd.ts'
 import { auditSink } from './service/auth/audit.ts'
 import type { AuditSink } from './service/auth/audit.ts'
 import { whyNotReady } from './service/core/node-status.ts'

@@ -15,7 +15,7 @@ import type { Restorable, RestorePolicy } from '../node/membership/restore.ts'
 import { BackupError } from '../storage/backup-format.ts'
 import type { BackupPart } from '../storage/backup-format.ts'
 import { hashBackup, readBackup } from '../storage/backup-reader.ts'
-import { limitHeapGrowth } from './process-setup.ts'
+import { limitHeapGrowth } from './garbage-collection.ts'
 import { readRestorable } from './restore-file.ts'
 
 const mebibyte = 2 ** 20

@@ -1,6 +1,4 @@
-// Adapts the server process to its environment: tunes V8's garbage collector, derives the connection limit
-// from the file descriptor limit, and notifies systemd of readiness.
-import { execFile } from 'node:child_process'
+// Tunes V8's garbage collector for a node's process.
 import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
@@ -60,43 +58,4 @@ function planNextCollection(): void {
  */
 export function disablePretenuring(): void {
   setFlagsFromString('--no-allocation-site-pretenuring')
-}
-
-/** File descriptors reserved for the standard streams, peer links, and the files that LevelDB always has open. */
-const reservedFiles = 64
-/** The share of file descriptors for clients. LevelDB uses a fifth of the rest for its tables. */
-const clientsShare = 3 / 4
-
-/**
- * The most client connections that the file descriptor limit allows, or Infinity if it is unknown. If clients used up all
- * descriptors, a LevelDB write would fail and stop the node, and the clients would then do the same to the next node.
- * Call before any socket listens, because the process report does a DNS lookup for each socket.
- */
-export function connectionsMaxByFiles(): number {
-  // Node.js raises the soft limit at startup, and exposes it only in the process report.
-  const report: { readonly userLimits?: { readonly open_files?: { readonly soft?: unknown } } } =
-    process.report.getReport()
-  const filesMax = report.userLimits?.open_files?.soft
-  return typeof filesMax === 'number' ? Math.max(1, Math.floor(filesMax * clientsShare) - reservedFiles) : Infinity
-}
-
-/**
- * Notifies systemd when the node is ready, so that a rolling restart with `Type=notify` waits for each node. Does
- * nothing outside such a unit, and calls `failed` if the notification cannot be sent. Node.js has no Unix datagram
- * sockets, so this runs `systemd-notify`, which requires `NotifyAccess=all` (systemd.service(5)).
- */
-export function notifySystemdWhenReady(isReady: () => boolean, failed: (error: Error) => void): void {
-  if (process.env['NOTIFY_SOCKET'] === undefined) return
-  runWhen(isReady, () => {
-    execFile('systemd-notify', ['--ready'], (error) => {
-      if (error !== null) failed(error)
-    })
-  })
-}
-
-const pollMs = 100
-
-export function runWhen(condition: () => boolean, action: () => void): void {
-  if (condition()) action()
-  else setTimeout(runWhen, pollMs, condition, action).unref()
 }
