@@ -76,6 +76,17 @@ export class WriteWindow {
     return at - Math.min(after.at, this.#silentSince) >= redisLimits.shortestTimeoutMs
   }
 
+  /**
+   * Returns the window of one command. For example, a `DEL` arrives after a poll at which log index 40 was applied:
+   *
+   *      0 ms  `horizon` is 40. The command `covers` a key that was last written at index 38, however long it takes.
+   *    200 ms  Its key was written at index 42 instead. That is beyond the horizon, so the transaction calls `refresh`.
+   *    201 ms  The next poll finds the client still connected, at index 45. `horizon` becomes 45, and covers the key.
+   *            After the end of the window, that poll would not have moved the horizon.
+   *   1000 ms  The window ends, so `timeLeftMs` is no longer positive.
+   *   1300 ms  The write is applied at index 50. `wrote` finds the window closed, and backdates the write to `basis`, the
+   *            index 42 on which it built.
+   */
   startCommand(arrival: Arrival): CommandWindow {
     const watch = this.#watch
     const since = Math.min(watch.clock.now(), arrival.after.at + this.#steadyMs - arrival.steadyMs)

@@ -85,6 +85,16 @@ export class DelayWindow {
     this.#judge({ disk: diskMs - lagMs, cpu: pausedMs, link: ownLinkMs }, voters, isLeader)
   }
 
+  /**
+   * Compares each of this node's delays with the best that a quorum without it has shown. For example, its disk takes
+   * 400 ms, and the two other voters report 5 and 60 ms for theirs:
+   *
+   * 1. Its own delays count as unknown, so the disks of a majority stay within 60 ms.
+   * 2. The first voter also reports that no disk or CPU in its fastest quorum takes more than 20 ms. That is `provenMs`.
+   * 3. `than` is the lower of the two. 400 ms is at least `slowMinMs` and four times 20 ms, so this sample has an excess.
+   * 4. With an excess in eight of the last ten samples, the node is slow. It stays slow while five of them have one.
+   * 5. It is also dispensable if some voter's quorum needs at most 100 ms for its disks, its CPUs and its links.
+   */
   #judge(own: Delays, voters: readonly MemberHealth[], isLeader: boolean): void {
     // One voter's report proves how fast its quorum is, even if the other members cannot report to us. But a follower
     // with slow links may be part of that quorum, as in a star.
