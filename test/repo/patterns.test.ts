@@ -34,3 +34,53 @@ t.test('a pattern can still omit fields, and find a part of a text', async (t) =
   t.match({ err: 'the lock was lost' }, { err: 'was lost' })
   t.match('the lock was lost', 'lost')
 })
+
+const bytes = (...values: number[]) => new Uint8Array(values)
+
+t.test('a Buffer matches no object pattern', async (t) => {
+  for (const buffer of [Buffer.from('data'), Buffer.alloc(0)]) {
+    const thrower = () => {
+      throw buffer
+    }
+    t.equal(detached().match(buffer, { errno: -2 }), false)
+    t.equal(detached().has(buffer, { errno: -2 }), false)
+    t.equal(detached().match({ result: buffer }, { result: { errno: -2 } }), false)
+    t.equal(detached().throws(thrower, { code: 'failed' }), false)
+  }
+})
+
+t.test('binary data, URLs and dates match no different value', async (t) => {
+  for (const [value, pattern] of [
+    [Buffer.from([1, 2]), bytes(1, 3)],
+    [Buffer.from([1, 2]), [1, 3]],
+    [bytes(1, 2), Buffer.from([1, 3])],
+    [bytes(1, 2), bytes(1)],
+    [[1, 2], bytes(1)],
+    [bytes(1, 2).buffer, bytes(1, 3).buffer],
+    [new DataView(bytes(1, 2).buffer), new DataView(bytes(1, 3).buffer)],
+    [{}, bytes(1).buffer],
+    [new URL('http://a.invalid/one'), new URL('http://a.invalid/two')],
+    [{}, new URL('http://a.invalid')],
+    [{}, new Date(0)],
+  ]) {
+    for (const assertion of ['same', 'strictSame', 'match', 'has'] as const) {
+      const title = inspect({ assertion, value, pattern })
+      t.equal(detached()[assertion](value, pattern), false, title)
+      t.equal(detached()[assertion]({ field: value }, { field: pattern }), false, title)
+    }
+  }
+})
+
+t.test('binary data, URLs and dates still match equal values and looser patterns', async (t) => {
+  t.same(Buffer.from([1, 2]), bytes(1, 2))
+  t.same(bytes(0, 1, 2, 3).subarray(1, 3), bytes(1, 2))
+  t.same(bytes(1, 2), [1, 2])
+  t.same([1, 2], bytes(1, 2))
+  t.match(Buffer.from([1, 2]), [1, 2])
+  t.same(bytes(1, 2).buffer, bytes(1, 2).buffer)
+  t.same(new URL('http://a.invalid'), new URL('http://a.invalid/'))
+  t.same(new Date(0), new Date(0))
+  t.match({ data: Buffer.from('some text') }, { data: /text/ })
+  t.match({ data: Buffer.from('some text'), at: new Date(0) }, { data: Buffer, at: Date })
+  t.match(new URL('http://a.invalid/one'), { pathname: '/one' })
+})
