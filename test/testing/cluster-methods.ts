@@ -153,7 +153,7 @@ export function testClusterMethods(t: Test, time: 'real' | 'virtual'): void {
       const partition = cluster.partition([client])
       await until(() => endings.length > 0)
       t.same(endings, ['kill'])
-      t.throws(() => holder.assertHeld())
+      t.throws(() => holder.assertHeld(), { code: 'lock_lost' })
       await partition.heal()
     })
   })

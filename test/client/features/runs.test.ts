@@ -108,8 +108,8 @@ t.test('a retried release keeps its original outcome', async (t) => {
   const session = await cutOff.session()
   const [failed, done] = [await session.acquire('failed', { once }), await cutOff.acquire('done', { once })]
   const partition = cluster.partition([cutOff])
-  await t.rejects(cluster.until(failed.release({ outcome: 'failed' })))
-  await t.rejects(cluster.until(done.release()))
+  await t.rejects(cluster.until(failed.release({ outcome: 'failed' })), { code: 'outcome_unknown' })
+  await t.rejects(cluster.until(done.release()), { code: 'outcome_unknown' })
   await partition.heal()
   await cluster.advance(3_000)
   await cluster.until(cutOff.close())
@@ -149,8 +149,11 @@ t.test('invalid run names and options are rejected before anything is sent', asy
 
 t.test('a run records the cause of each failure as one short line, whatever was thrown', async (t) => {
   const options = { retryMs: 0, maxAttempts: 9 }
-  for (const thrown of [new Error('disk\nfull'), `\ufeff\ud800${'é'.repeat(9000)}`, { errno: 5 }])
-    await t.rejects(client.once('causes', once, () => Promise.reject(thrown), options))
+  for (const thrown of [new Error('disk\nfull'), `\ufeff\ud800${'é'.repeat(9000)}`, { errno: 5 }]) {
+    const running = client.once('causes', once, () => Promise.reject(thrown), options)
+    const rejection = await running.catch((error: unknown) => error)
+    t.equal(rejection, thrown)
+  }
   const causes = (await lastRun('causes'))?.failures?.map(({ cause }) => cause)
   t.same(causes, ['disk full', `\ufffd${'é'.repeat(254)}…`, '{ errno: 5 }'])
 })
