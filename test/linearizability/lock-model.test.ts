@@ -36,6 +36,31 @@ t.test('a pause explains rejections, also around a read without a holder, but on
   t.equal(verdict(pause, at(2, 3, { kind: 'read', result: 1 })), 'broken', 'a pause is no holder')
 })
 
+t.test('a cancellation ends the grant of its own request, and prevents a later one', async (t) => {
+  const cancel = at(2, 5, { kind: 'cancel', requestId: 'a' })
+  const grantAt = (time: number, requestId: string) => at(time, time + 1, { kind: 'acquire', token: 1, requestId })
+  const readAt = (time: number, result: number | null) => at(time, time + 1, { kind: 'read', result })
+  t.equal(verdict(grantAt(0, 'a'), cancel, readAt(6, null)), 'linearizable')
+  t.equal(verdict(grantAt(0, 'a'), cancel, readAt(3, 1)), 'linearizable')
+  t.equal(verdict(grantAt(0, 'a'), cancel, readAt(6, 1)), 'broken')
+  t.equal(verdict(grantAt(0, 'b'), cancel, readAt(6, null)), 'broken')
+  t.equal(verdict(cancel, grantAt(3, 'a')), 'linearizable')
+  t.equal(verdict(cancel, grantAt(6, 'a')), 'broken')
+  t.equal(verdict(cancel, grantAt(6, 'b')), 'linearizable')
+})
+
+t.test('a cancellation is remembered while other requests hold and release the lock', async (t) => {
+  const unanswered = at(0, never, { kind: 'acquire', token: null, requestId: 'a' })
+  const later = [
+    at(4, 5, { kind: 'acquire', token: 1 }),
+    at(6, 7, { kind: 'release', token: 1, result: 'released' }),
+    at(8, 9, { kind: 'read', result: 2 }),
+  ]
+  const cancelUntil = (returnedAt: number) => at(2, returnedAt, { kind: 'cancel', requestId: 'a' })
+  t.equal(verdict(unanswered, cancelUntil(3), ...later), 'broken')
+  t.equal(verdict(unanswered, cancelUntil(never), ...later), 'linearizable', 'the cancellation may have been lost')
+})
+
 t.test('valid histories are linearizable', (t) => {
   t.equal(
     verdict(

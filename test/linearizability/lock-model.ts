@@ -14,8 +14,16 @@ export const shared: HoldMode = { mode: 'shared', permits: 0, limit: 0 }
 export type LockAction =
   /**
    * `token` is the granted token, `refused` if the lock was still held when the wait ended, or null without a response.
+   * Only a request that is canceled needs a `requestId`.
    */
-  | { readonly kind: 'acquire'; readonly token: number | 'refused' | null; readonly share?: HoldMode }
+  | {
+      readonly kind: 'acquire'
+      readonly token: number | 'refused' | null
+      readonly share?: HoldMode
+      readonly requestId?: string
+    }
+  /** The request releases the lock if it holds it, and is never granted afterwards. */
+  | { readonly kind: 'cancel'; readonly requestId: string }
   | { readonly kind: 'release'; readonly token: number; readonly result: 'released' | 'stale' | null }
   /** An exclusive holder switches to shared mode. */
   | { readonly kind: 'downgrade'; readonly token: number; readonly result: 'shared' | 'stale' | null }
@@ -50,6 +58,7 @@ interface Holder {
    */
   readonly above: number
   readonly share: HoldMode
+  readonly requestId: string | undefined
   /** The holder's acquire got no response, so its grant may end at any time. */
   readonly mayEndAnytime: boolean
   /** The revision of the holder's value; absent until it proclaims one. */
@@ -60,17 +69,21 @@ interface LockModelState {
   readonly holders: readonly Holder[]
   /** The greatest token that is known to have been granted. */
   readonly greatest: number
+  /** The IDs of the canceled requests. A node forgets them after a minute, so a history must not retry one later. */
+  readonly canceled: ReadonlySet<string>
   /** The lock has no holder, and may be paused. No client learns when a pause ends, so only the next grant ends it. */
   readonly mayBePaused?: true
 }
 
 export const lockModel: Model<LockModelState, LockAction> = {
-  initial: { holders: [], greatest: 0 },
+  initial: { holders: [], greatest: 0, canceled: new Set() },
   step(state, action) {
-    const { holders, greatest } = state
+    const { holders } = state
     switch (action.kind) {
       case 'acquire':
-        return acquire(state, action.token, action.share ?? exclusive)
+        return acquire(state, action)
+      case 'cancel':
+        return cancel(state, action.requestId)
       case 'release':
         return action.result === 'stale' ? unlessHeld(state, action.token) : without(state, action.token)
       case 'downgrade':
@@ -85,7 +98,7 @@ export const lockModel: Model<LockModelState, LockAction> = {
         return without(state, action.token)
       case 'endUntold':
         return holders.flatMap((holder, place) =>
-          holder.mayEndAnytime ? [{ holders: holders.toSpliced(place, 1), greatest }] : [],
+          holder.mayEndAnytime ? [{ ...state, holders: holders.toSpliced(place, 1) }] : [],
         )
       case 'noRun':
         return [state]
@@ -100,14 +113,15 @@ export const lockModel: Model<LockModelState, LockAction> = {
   },
   // Every mutation returns a new state object, while rejections and reads return the same object.
   isRead: () => true,
+  // The key omits `canceled`, which follows from the linearized operations. The search compares those too.
   keyOf: ({ holders, greatest, mayBePaused }) =>
     [
       greatest,
       mayBePaused,
       ...holders
         .map(
-          ({ token, above, share, mayEndAnytime: isLoose, revision }) =>
-            `${token ?? `>${above}`} ${share.mode} ${share.permits} ${isLoose} ${revision}`,
+          ({ token, above, share, mayEndAnytime: isLoose, revision, requestId }) =>
+            `${token ?? `>${above}`} ${share.mode} ${share.permits} ${isLoose} ${revision} ${requestId}`,
         )
         .sort(),
     ].join(),
@@ -117,10 +131,14 @@ export const lockModel: Model<LockModelState, LockAction> = {
  * A holder with an unknown token matters only when a read sees it or an acquire is rejected because of it. The model
  * allows one such holder at a time, or the search would try every subset of them.
  */
-function acquire(state: LockModelState, token: number | 'refused' | null, share: HoldMode): readonly LockModelState[] {
-  const { holders, greatest } = state
+function acquire(
+  state: LockModelState,
+  { token, share = exclusive, requestId }: Extract<LockAction, { kind: 'acquire' }>,
+): readonly LockModelState[] {
+  const { holders, greatest, canceled } = state
   // Any holder justifies a rejection: even a compatible request is rejected if a waiter is queued before it.
   if (token === 'refused') return holders.length > 0 || state.mayBePaused === true ? [state] : []
+  if (requestId !== undefined && canceled.has(requestId)) return []
   if (
     !isCompatible(
       share,
@@ -131,7 +149,14 @@ function acquire(state: LockModelState, token: number | 'refused' | null, share:
   const isLoose = token === null
   if (isLoose ? holders.some((holder) => holder.token === null) : token <= greatest) return []
   const above = share.mode === 'exclusive' ? greatest : 0
-  return [{ holders: [...holders, { token, above, share, mayEndAnytime: isLoose }], greatest: token ?? greatest }]
+  const holder = { token, above, share, requestId, mayEndAnytime: isLoose }
+  return [{ holders: [...holders, holder], greatest: token ?? greatest, canceled }]
+}
+
+function cancel(state: LockModelState, requestId: string): readonly LockModelState[] {
+  const holders = state.holders.filter((holder) => holder.requestId !== requestId)
+  const canceled = new Set(state.canceled).add(requestId)
+  return [{ ...state, holders, canceled }]
 }
 
 /** Whether a request in the given mode can hold the lock together with the other holders. */
@@ -142,19 +167,21 @@ export function isCompatible({ mode, permits, limit }: HoldMode, others: readonl
 }
 
 /** Removes the holder with this token. Returns no state if there is no such holder. */
-function without({ holders, greatest }: LockModelState, token: number): readonly LockModelState[] {
+function without(state: LockModelState, token: number): readonly LockModelState[] {
+  const { holders } = state
   const left = holders.filter((holder) => holder.token !== token)
-  return left.length === holders.length ? [] : [{ holders: left, greatest }]
+  return left.length === holders.length ? [] : [{ ...state, holders: left }]
 }
 
 function unlessHeld(state: LockModelState, token: number): readonly LockModelState[] {
   return state.holders.some((holder) => holder.token === token) ? [] : [state]
 }
 
-function downgrade({ holders, greatest }: LockModelState, token: number): readonly LockModelState[] {
+function downgrade(state: LockModelState, token: number): readonly LockModelState[] {
+  const { holders } = state
   if (!holders.some((holder) => holder.token === token && holder.share.mode !== 'permits')) return []
   return [
-    { holders: holders.map((holder) => (holder.token === token ? { ...holder, share: shared } : holder)), greatest },
+    { ...state, holders: holders.map((holder) => (holder.token === token ? { ...holder, share: shared } : holder)) },
   ]
 }
 
@@ -175,7 +202,7 @@ function observeHolder(state: LockModelState, token: number): readonly LockModel
   if (holders.some((holder) => holder.token === token)) return [state]
   return holders.flatMap((holder, place) =>
     holder.token === null && token > holder.above
-      ? [{ holders: holders.with(place, { ...holder, token }), greatest: Math.max(greatest, token) }]
+      ? [{ ...state, holders: holders.with(place, { ...holder, token }), greatest: Math.max(greatest, token) }]
       : [],
   )
 }

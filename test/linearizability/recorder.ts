@@ -47,10 +47,16 @@ export class HistoryRecorder {
 
   /**
    * Records an acquire, including its retries. Until it has a response, it may be granted and end without the client
-   * knowing.
+   * knowing. Pass `requestId` only for a request that is canceled, because the search is faster if the acquires without
+   * a response are interchangeable.
    */
-  acquire(lock: string, share = exclusive): RecordedCall {
-    return this.#call(lock, { kind: 'acquire', token: null, share })
+  acquire(lock: string, share = exclusive, requestId?: string): RecordedCall {
+    return this.#call(lock, { kind: 'acquire', token: null, share, ...(requestId === undefined ? {} : { requestId }) })
+  }
+
+  /** Records the cancellation of an acquire, including its retries. */
+  cancel(lock: string, requestId: string): RecordedCall {
+    return this.#call(lock, { kind: 'cancel', requestId })
   }
 
   /**
