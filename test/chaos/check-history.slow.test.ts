@@ -96,6 +96,38 @@ t.test('a rejection requires a holder, which may be a request that never got a r
   t.end()
 })
 
+const cancels: Step = [10, { kind: 'cancels', call: 'a', lock: 'x' }]
+const canceled: Step = [20, { kind: 'canceled', call: 'a' }]
+
+t.test('a request without a response cannot hold the lock after its cancellation was acknowledged', async (t) => {
+  const read: readonly Step[] = [
+    [30, { kind: 'reads', call: 'r', lock: 'x' }],
+    [40, { kind: 'read', call: 'r', holder: 1 }],
+  ]
+  const rejection: readonly Step[] = [
+    [30, asks('b')],
+    [40, { kind: 'refused', call: 'b' }],
+  ]
+  for (const evidence of [read, rejection]) {
+    const unacknowledged = records([0, asks('a')], cancels, ...evidence)
+    const acknowledged = records([0, asks('a')], cancels, canceled, ...evidence)
+    const withAnotherRequest = records([0, asks('a')], [0, asks('c')], cancels, canceled, ...evidence)
+    t.same(checkHistory(unacknowledged), [])
+    t.match(checkHistory(acknowledged), [/^S6/])
+    t.same(checkHistory(withAnotherRequest), [])
+  }
+})
+
+t.test('a grant may arrive after its cancellation, but not for an attempt that was sent after it', async (t) => {
+  const lateGrant: Step = [40, granted('a', 1, 0)]
+  const delayedResponse = records([0, asks('a')], cancels, canceled, lateGrant)
+  const lateDuplicate = records([0, asks('a')], cancels, canceled, [30, asks('a')], lateGrant)
+  const rejectedDuplicate = records([0, asks('a')], cancels, canceled, lateGrant, [50, asks('a')])
+  t.same(checkHistory(delayedResponse), [])
+  t.same(checkHistory(rejectedDuplicate), [])
+  t.match(checkHistory(lateDuplicate), [/^S6/])
+})
+
 t.test('an unexpected response is always a violation', (t) => {
   t.same(checkHistory(records([5, { kind: 'strange', what: 'an answer with status 500' }])), [
     'an answer with status 500',

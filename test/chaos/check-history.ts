@@ -1,5 +1,6 @@
 // Checks the history that the clients recorded, against the rules for grants (grants.ts) and for linearizability of
 // each lock (test/linearizability). The servers' own reports are not used.
+import { exclusive } from '../linearizability/lock-model.ts'
 import { HistoryRecorder } from '../linearizability/recorder.ts'
 import type { RecordedCall } from '../linearizability/recorder.ts'
 import type { TimedRecord } from './clients/records.ts'
@@ -41,7 +42,7 @@ export function grantsOf(inOrder: readonly TimedRecord[]): readonly Grant[] {
   const releasedAt = new Map<number, number>()
   const lostAs = new Map<number, string>()
   for (const record of inOrder) {
-    if (record.kind === 'asks') asked.set(record.call, record)
+    if (record.kind === 'asks' && !asked.has(record.call)) asked.set(record.call, record)
     if (record.kind === 'releases' && !releasedAt.has(record.token)) releasedAt.set(record.token, record.at)
     // `released` is the correct response to a retried release, so it does not count as a lost lock.
     if (record.kind !== 'over' || record.endedBy === 'released') continue
@@ -72,13 +73,24 @@ function historyOf(inOrder: readonly TimedRecord[]): HistoryRecorder {
   const assured = leaseEnds(inOrder)
   const requests = new Map<string, { readonly lock: string; readonly called: RecordedCall }>()
   const releases = new Map<number, RecordedCall>()
+  const canceledCalls = new Set(inOrder.flatMap((record) => (record.kind === 'cancels' ? [record.call] : [])))
+  const cancellations = new Map<string, RecordedCall>()
   let now = 0
   const history = new HistoryRecorder(() => now)
   for (const record of inOrder) {
     now = record.at
     switch (record.kind) {
-      case 'asks':
-        requests.set(record.call, { lock: record.lock, called: history.acquire(record.lock) })
+      case 'asks': {
+        const { call, lock } = record
+        const requestId = canceledCalls.has(call) ? call : undefined
+        requests.set(call, { lock, called: history.acquire(lock, exclusive, requestId) })
+        break
+      }
+      case 'cancels':
+        cancellations.set(record.call, history.cancel(record.lock, record.call))
+        break
+      case 'canceled':
+        cancellations.get(record.call)?.answered({ kind: 'cancel', requestId: record.call })
         break
       case 'reads':
         requests.set(record.call, { lock: record.lock, called: history.beginRead(record.lock) })

@@ -1,6 +1,6 @@
 // A plain HTTP client that retries every call at random nodes until the outcome is known. It also imitates careless
 // programs: it sends a request to two nodes at once, retries a release after the lock has a new holder, or never
-// releases at all.
+// releases at all. It can also cancel a request, and then send a late duplicate of it.
 import { setTimeout as pause } from 'node:timers/promises'
 import { call } from '../../support/processes/http-client.ts'
 import type { HttpResponse, HttpCall } from '../../support/processes/http-client.ts'
@@ -17,6 +17,8 @@ interface RetriedResponse extends HttpResponse {
 interface BareClientOptions extends ChaosClientOptions {
   /** Added to every call, for a cluster that requires TLS or a key. */
   readonly callOptions?: HttpCall
+  /** Enables cancellations. A cluster with access control does not remember those of an anonymous caller. */
+  readonly mayCancel?: boolean
 }
 
 const ttlMs = 4000
@@ -36,10 +38,11 @@ export class BareClient {
   }
 
   async work(isOver: () => boolean): Promise<void> {
-    const { random, locks } = this.#setup
+    const { random, locks, mayCancel = false } = this.#setup
     while (!isOver()) {
       const lock = random.pick(locks)
       if (random.chance(0.3)) await this.#read(lock)
+      else if (mayCancel && random.chance(0.1)) await this.#acquireAndCancel(lock)
       else await this.#use(lock)
       await pause(random.exponential(20))
     }
@@ -99,6 +102,34 @@ export class BareClient {
     if (granted !== null) return granted
     if ((await Promise.all(asked)).every((said) => said === 'refused')) tell({ kind: 'refused', call: requestId })
     return null
+  }
+
+  /** Cancels an acquire at any stage: before it has arrived, while it waits, or after it was granted. */
+  async #acquireAndCancel(lock: string): Promise<void> {
+    const { random, tell } = this.#setup
+    const requestId = this.#nextName()
+    const acquiring = this.#sendUnwantedAcquire(lock, requestId)
+    await pause(random.exponential(10))
+    tell({ kind: 'cancels', call: requestId, lock })
+    const response = await this.#callWithRetries(`/v1/locks/${lock}/requests/${requestId}`, { method: 'DELETE' })
+    const isAcknowledged = response !== null && this.#isExpected(response, [200])
+    if (isAcknowledged) tell({ kind: 'canceled', call: requestId })
+    await acquiring
+    if (isAcknowledged) await this.#sendUnwantedAcquire(lock, requestId)
+  }
+
+  /** Sends one attempt of a request that the client cancels. It records a grant, but never relies on it. */
+  async #sendUnwantedAcquire(lock: string, requestId: string): Promise<void> {
+    const { endpoints, random, callOptions, tell } = this.#setup
+    const waitMs = 500
+    const url = `${random.pick(endpoints)}/v1/locks/${lock}/acquire`
+    const request = { ...callOptions, body: { requestId, ttlMs, waitMs }, timeoutMs: waitMs + responseTimeoutMs }
+    tell({ kind: 'asks', call: requestId, lock })
+    // Without a response, the outcome stays unknown.
+    const response = await call(url, request).catch(() => null)
+    if (response === null || !this.#isExpected(response, [200, 409, 423, 503])) return
+    if (response.status === 200)
+      tell({ kind: 'granted', call: requestId, token: Number(response.body['token']), until: 0 })
   }
 
   /** Renews a few times. Returns whether the client still has the lock. */

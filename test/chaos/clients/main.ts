@@ -24,7 +24,10 @@ let isOver = false
 process.stdin.on('end', () => (isOver = true)).resume()
 
 if (kind === 'bare') {
-  const tasks = Array.from({ length: bareTasks }, (_, number) => new BareClient(setupOf(String(number))))
+  const tasks = Array.from(
+    { length: bareTasks },
+    (_, number) => new BareClient({ ...setupOf(String(number)), mayCancel: true }),
+  )
   await Promise.all(tasks.map((task) => task.work(() => isOver)))
 } else {
   await using alone = new LibraryClient(setupOf('alone'))

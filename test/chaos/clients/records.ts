@@ -13,6 +13,10 @@ export type ClientRecord =
    * granted nor rejected has an unknown outcome.
    */
   | { readonly kind: 'refused'; readonly call: string }
+  /** The client gives up on a request. If it sends the request again afterwards, it records another `asks`. */
+  | { readonly kind: 'cancels'; readonly call: string; readonly lock: string }
+  /** A node has acknowledged the cancellation. */
+  | { readonly kind: 'canceled'; readonly call: string }
   /** The client was entitled to rely on its grant until this time, unless it released the lock earlier. */
   | { readonly kind: 'counts'; readonly token: number; readonly until: number }
   | { readonly kind: 'releases'; readonly lock: string; readonly token: number }

@@ -17,7 +17,7 @@ export function verdictOf(violations: readonly string[]): string {
 }
 
 export function countsOf(round: RoundResult): string {
-  const { answers, grants, lost, leaders, failedKeyCalls, stuckKeys } = round.stats
+  const { answers, grants, lost, cancellations, leaders, failedKeyCalls, stuckKeys } = round.stats
   const byKind = [...grants].map(([kind, count]) => `${count} to ${kind}`).join(', ')
   const released = bucketsOf(round, 1).flatMap(({ releasesMs }) => releasesMs)
   const times = [0.5, 0.99].map((share) => secondsOf(percentile(released, share)))
@@ -25,6 +25,7 @@ export function countsOf(round: RoundResult): string {
     `${answers} answers`,
     `grants: ${byKind || 'none'}`,
     `${lost} ended before they were released`,
+    `${cancellations} requests canceled`,
     `Redis clients without retries: ${failedKeyCalls} failed calls, ${stuckKeys} stuck keys`,
     `${leaders} terms with a leader`,
     ...(released.length === 0 ? [] : [`releases took ${times[0]} in the median, ${times[1]} at the 99th percentile`]),

@@ -70,6 +70,7 @@ t.test('a round with too little activity is reported', (t) => {
     /0 grants .* library/,
     /0 grants .* run/,
   ])
+  t.ok(found.some((line) => line.includes(': 0 acknowledged cancellations, at least 10')))
   t.ok(found.some((line) => /: 0 x "a disk is full", at least 1/.test(line)))
   t.notOk(found.some((line) => line.includes('a member is killed')))
   t.end()

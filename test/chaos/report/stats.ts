@@ -10,6 +10,8 @@ export interface RoundStats {
   readonly grants: ReadonlyMap<string, number>
   /** Grants that ended before their clients released them. */
   readonly lost: number
+  /** Cancellations that a node acknowledged. */
+  readonly cancellations: number
   /** Of Redis clients that never retry. Crashes and partitions cause both, as they do on Redis. */
   readonly failedKeyCalls: number
   readonly stuckKeys: number
@@ -24,6 +26,7 @@ const atLeast = {
   grants: { bare: 100, library: 20, run: 3, python: 10, redis: 20 },
   leaders: 3,
   lost: 1,
+  cancellations: 10,
   faults: 1,
 } as const
 
@@ -38,6 +41,7 @@ export function statsOf(
     answers: records.filter(isResponse).length,
     grants: grantsIn(records),
     lost: records.filter(({ kind }) => kind === 'over').length,
+    cancellations: records.filter(({ kind }) => kind === 'canceled').length,
     failedKeyCalls: records.filter(({ kind }) => kind === 'failedKeyCall').length,
     stuckKeys: records.filter(({ kind }) => kind === 'stuckKey').length,
     leaders: spans.filter(({ lane }) => lane === leaderLane).length,
@@ -46,16 +50,17 @@ export function statsOf(
 }
 
 export function isResponse({ kind }: TimedRecord): boolean {
-  return ['granted', 'refused', 'released', 'read', 'checked', 'over'].includes(kind)
+  return ['granted', 'refused', 'canceled', 'released', 'read', 'checked', 'over'].includes(kind)
 }
 
 /** Describes each kind of activity that fell short of its minimum. */
-export function shortfallsIn({ grants, lost, leaders, faults }: RoundStats): readonly string[] {
+export function shortfallsIn({ grants, lost, cancellations, leaders, faults }: RoundStats): readonly string[] {
   const counted: readonly (readonly [what: string, count: number, least: number])[] = [
     ...Object.entries(atLeast.grants).map(
       ([kind, least]) => [`grants to clients of the kind ${kind}`, grants.get(kind) ?? 0, least] as const,
     ),
     ['locks lost by their holders', lost, atLeast.lost],
+    ['acknowledged cancellations', cancellations, atLeast.cancellations],
     ['terms with a leader', leaders, atLeast.leaders],
     ...[...faults].map(([name, count]) => [`x "${name}"`, count, atLeast.faults] as const),
   ]
