@@ -41,7 +41,7 @@ export class Project {
 
   /** Runs the guide's command for this generator. */
   async generate(generator: string): Promise<void> {
-    const commands = commandsBelow('docs/guides/http.md', 'Generate a client').split(/(?<!\\)\n/)
+    const commands = commandsBelow('docs/reference/generated-clients.md', 'Generate a client').split(/(?<!\\)\n/)
     const command = commands.find((line) => line.includes(generator))
     if (command === undefined) throw new Error(`the guide has no command for ${generator}`)
     await this.run('sh', '-c', command)

@@ -52,11 +52,9 @@ export function developerBlocks(): readonly Block[] {
       .toSorted()
       .map((file) => `${directory}/${file}`)
   const pages = ['README.md', 'docs/getting-started.md', ...pagesIn('docs/concepts'), ...pagesIn('docs/guides')]
-  const blocks = [...pages, ...fencingPages, ...developerReference]
+  return [...pages, ...fencingPages, ...developerReference]
     .filter((page) => ![redisGuide, deploymentGuide, transactionGuide, webGuide].includes(page))
     .flatMap(blocksOf)
-  // test/generators runs the commands that generate clients.
-  return blocks.filter(({ text }) => !text.includes('openapi.json'))
 }
 
 /** Whether a block needs PostgreSQL or Redis. test/guards-real/docs.release.test.ts runs such blocks. */
