@@ -124,11 +124,7 @@ const makers: Makers = {
     const { epoch = 1, number = 0 } = state.epochs.get(node) ?? {}
     return { node, epoch: asProcessEpoch(epoch - random.pick([0, 0, 1])), number: number - random.whole(0, 2) }
   },
-  nodeCapacity: ({ state, random }) => {
-    const fullBytes = usedBytes(state) + headroomBytes
-    const limits = [-1, 0, 1, 3000, 10_000, 10_000, 30_000, 30_000].map((freeBytes) => fullBytes + freeBytes)
-    return { memoryBytes: random.pick([null, null, ...limits]), shortage: null }
-  },
+  nodeCapacity: (context) => ({ memoryBytes: memoryLimit(context), shortage: null }),
 }
 
 export const commandKinds = Object.keys(makers) as Kind[]
@@ -148,6 +144,17 @@ function some<Item>(random: Random, make: () => Item): Item[] {
 /** Sometimes a command has exactly the greatest age that is accepted, or is a millisecond older. */
 function submittedAt({ time, random, oddity }: Context): ClusterTime {
   return asClusterTime(time - (random.chance(oddity / 4) ? random.whole(20_000, 20_001) : 0))
+}
+
+/** The history of runs has a quarter of the limit, and runs with `keep` have three quarters of that. */
+function memoryLimit({ state, random }: Context): number | null {
+  const { historyBytes, keptBytes } = state.jobs
+  if (historyBytes > 0 && random.chance(0.3)) {
+    const exactBytes = random.pick([historyBytes, Math.ceil((keptBytes * 4) / 3) || historyBytes])
+    return 4 * (exactBytes + random.whole(-1, 1))
+  }
+  const fullBytes = usedBytes(state) + headroomBytes
+  return random.chance(0.2) ? null : fullBytes + random.pick([-1, 0, 1, 3000, 10_000, 10_000, 30_000, 30_000])
 }
 
 function opening(context: Context): OpenSession {

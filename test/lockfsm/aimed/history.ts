@@ -2,18 +2,20 @@
 // (targets.ts), and time often moves exactly to the next deadline. Each history has only a few kinds of commands, names
 // and options, so that these meet in every order (swarm testing), and limits that are small enough to be reached.
 import { asClusterTime, asClusterVersion, asNodeId, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
-import type { ClusterTime, ClusterVersion, NodeId } from '../../../src/base/ids.ts'
+import type { ClusterTime, ClusterVersion, NodeId, Term } from '../../../src/base/ids.ts'
 import type { TableEntry } from '../../../src/lockfsm/apply.ts'
 import { diskReplaced } from '../../../src/lockfsm/rules/admission.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
+import { hasBacklog } from '../../../src/lockfsm/rules/work-budget.ts'
 import type { Actor, Command, CommandId, NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import type { Limits, LockState } from '../../../src/lockfsm/state/state.ts'
 import { createRandom, shuffled } from '../../support/random.ts'
 import type { Random } from '../../support/random.ts'
+import { Table } from '../table.ts'
 import { commandKinds, durations, identities, makeCommand, nodes, requestStyles } from './commands.ts'
 import type { Context } from './commands.ts'
-import { Targets } from './targets.ts'
+import { clogLock, Targets } from './targets.ts'
 
 type Step = (typeof commandKinds)[number] | 'withdraw' | 'restart' | 'replaceDisk' | 'resend'
 
@@ -40,6 +42,9 @@ const smallLimits: Limits = {
   endedTokensMax: 3,
 }
 
+const tenantsAndOperator = identities.map((identity, index) => ({ identity, mayOperate: index === 0, limit: 1000 }))
+const commandSource = new Table()
+
 export class AimedHistory {
   readonly limits: Limits
   readonly firstVersion: ClusterVersion
@@ -61,7 +66,7 @@ export class AimedHistory {
     this.limits = { ...defaultLimits, ...Object.fromEntries(small), ...budget }
     const acquires = Array.from({ length: random.pick([4, 8, 16]) }, () => 'acquire' as const)
     this.#steps = ['openSession', ...acquires, ...random.pick(themes), ...this.#subset(allSteps, 6)]
-    this.#actors = this.#subset(actors(random), 3)
+    this.#actors = random.chance(0.15) ? tenantsAndOperator : this.#subset(actors(random), 3)
   }
 
   /** The caller must apply each entry to `table.state` before it takes the next. It may replace the state with a copy. */
@@ -78,11 +83,12 @@ export class AimedHistory {
     }
     const upgradeAt = random.whole(0, 2 * entryCount)
     const restlessness = random.pick([0.05, 0.2, 0.5])
+    const isClogged = this.limits.phaseWorkMax !== undefined && random.chance(0.6)
     for (let position = 0; position < entryCount; position++) {
-      const { state } = table
-      const time = random.chance(restlessness) ? this.#laterTime(state) : state.time
+      const time = random.chance(restlessness) ? this.#laterTime(table.state) : table.state.time
       const term = asTerm(1 + (position >> 4))
-      const context = { state, time, term, ...setting }
+      if (isClogged && time > table.state.time && !hasBacklog(table.state)) yield this.#clog(table.state, term)
+      const context = { state: table.state, time, term, ...setting }
       const steps = Array.from({ length: random.pick([0, 1, 1, 1, 2, 3, 8]) }, () => random.pick(this.#steps))
       if (position === 0 && random.chance(0.15)) steps.unshift('startQuarantine')
       const commands = steps.map((step) => this.#take(step, context))
@@ -102,6 +108,15 @@ export class AimedHistory {
     return asClusterTime(
       state.time + random.pick(random.chance(0.02) ? [70_000, 3_600_000] : [1, 500, 1000, 2000, 10_000]),
     )
+  }
+
+  /** Adds grants that expire before all others, so that the next entries leave expired records in the table. */
+  #clog({ time, nextSequence }: LockState, term: Term): TableEntry {
+    const commands = Array.from({ length: this.#random.whole(2, 8) }, (_, index) => {
+      const options = { lock: clogLock, mode: 'shared', requestId: `clog-${nextSequence}-${index}`, ttlMs: 1 } as const
+      return this.#numbered(asNodeId('clog'), commandSource.acquireCommand({ submittedAt: time, ...options }))
+    })
+    return { time, term, commands }
   }
 
   #take(step: Step, context: Context): NumberedCommand {
@@ -165,7 +180,7 @@ function actors(random: Random): readonly (Actor | null)[] {
     null,
     null,
     null,
-    { identity: null, mayOperate: random.chance(0.5), limit: null },
+    { identity: null, mayOperate: random.chance(0.5), limit: random.pick([null, null, limit]) },
     ...identities.map((identity) => ({ identity, mayOperate: false, limit })),
     { identity: 'ann', mayOperate: false, limit: random.pick([0, limit]) },
     { identity: 'bob', mayOperate: true, limit },

@@ -11,7 +11,7 @@ import { fingerprintOf } from './fingerprint.ts'
 import { traceOf } from './trace.ts'
 
 const entriesPerCheckpoint = 7
-const entriesPerView = 5
+const entriesPerView = 8
 const entriesPerLoad = 2 * entriesPerCheckpoint
 
 /** The invariants hold after every entry, and a replica that loads its checkpoints has the same effects as one that does not. */
@@ -39,7 +39,7 @@ export function checkAimedHistory(seed: number): void {
 /** The views agree with their references, also in the rare states of a backlog. */
 export function checkAimedViews(seed: number): void {
   const visit = (state: LockState, position: number): LockState => {
-    if (position % entriesPerView === 0 || hasBacklog(state)) checkViews(state)
+    if (position % (hasBacklog(state) ? 2 : entriesPerView) === 0) checkViews(state)
     return state
   }
   Array.from(traceOf(seed, { lastVersion: newestClusterVersion, visit }))

@@ -7,6 +7,9 @@ import { grantedAttemptsOf } from '../../../src/lockfsm/state/state.ts'
 import type { LockState, Request, Session } from '../../../src/lockfsm/state/state.ts'
 import type { Random } from '../../support/random.ts'
 
+/** The lock whose grants only keep the table busy (history.ts). No command is aimed at them. */
+export const clogLock = 'z'
+
 /** All holders and waiters, oldest first. */
 export function requestsIn({ sessions, sessionless }: LockState): readonly Request[] {
   const requests = [...sessionless.values()]
@@ -56,7 +59,7 @@ export class Targets {
 
   grant(): NamedGrant {
     const { state } = this.#table
-    const holder = this.recent(requestsIn(state).filter(({ token }) => token !== null))
+    const holder = this.recent(requestsIn(state).filter(({ lock, token }) => token !== null && lock.name !== clogLock))
     if (holder !== undefined && holder.token !== null && this.#random.chance(0.8)) {
       const grant = { lock: holder.lock.name, token: holder.token }
       this.#namedGrants.push(grant)
