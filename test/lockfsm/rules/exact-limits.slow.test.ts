@@ -203,6 +203,32 @@ t.test('a lost attempt can finish its run while that is among the last 100 recor
   t.match(resultAfter(100), { code: 'token_stale' })
 })
 
+t.test('a retry is rejected while ten runs of its job are requested, and changes nothing', async (t) => {
+  const table = new CrowdTable()
+  table.send({ kind: 'announceSchedule', lock: x, dueAt: 1 })
+  const runs = Array.from({ length: 11 }, (_, index) => `2027-01-${10 + index}T00:00:00Z`)
+  for (const once of runs) table.fail(table.hold({ once, maxAttempts: 1 }).token)
+  const results = runs.map((run) => table.send({ kind: 'retryRun', lock: x, run }).result)
+  t.match(results.slice(-2), [{ scheduled: true }, { code: 'quota_exceeded', limit: 'requestedRuns', max: 10 }])
+  t.match(table.acquire({ once: runs[10] ?? '' }).result, { code: 'attempts_exhausted' })
+})
+
+t.test('a table has 10,000 jobs and 256 pauses', async (t) => {
+  const table = new CrowdTable()
+  const announce = (lock: string): Command => ({ kind: 'announceSchedule', lock: asLockName(lock), dueAt: 1 })
+  t.match(
+    table.sendMany(10_000, (index) => announce(`job-${index}`)),
+    { kind: 'done' },
+  )
+  t.match(table.send(announce('x')).result, { limit: 'jobs', max: 10_000 })
+  const pause = (name: string): Command => ({ kind: 'pause', name, isPrefix: false, ...pauseFields(table) })
+  t.match(
+    table.sendMany(256, (index) => pause(`lock-${index}`)),
+    { kind: 'paused' },
+  )
+  t.match(table.send(pause('x')).result, { limit: 'pauses', max: 256 })
+})
+
 t.test('one command forgets 1,000 runs, and one entry evicts as many', async (t) => {
   const table = new CrowdTable()
   table.completeMany(2100, (index) => ({ once: `run-${index}` }))
