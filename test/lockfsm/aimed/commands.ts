@@ -5,8 +5,10 @@ import type { ClusterTime, Term } from '../../../src/base/ids.ts'
 import { memberLockOf } from '../../../src/base/partition-groups.ts'
 import { keyStateOf } from '../../../src/lockfsm/rules/key-conditions.ts'
 import { headroomBytes } from '../../../src/lockfsm/rules/memory-limit.ts'
+import { hasBacklog } from '../../../src/lockfsm/rules/work-budget.ts'
 import type { Acquire, Action, KeyChange, KeyStep, OpenSession } from '../../../src/lockfsm/state/command.ts'
 import type { LockOptions, RunOptions } from '../../../src/lockfsm/state/lock-options.ts'
+import { clientRequestId } from '../../../src/lockfsm/state/request-ids.ts'
 import type { NameScope } from '../../../src/lockfsm/state/scopes.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { usedBytes } from '../../../src/lockfsm/state/usage.ts'
@@ -52,9 +54,10 @@ const makers: Makers = {
   closeSession: ({ targets }) => ({ session: targets.session() }),
   forceCloseSession: ({ targets }) => ({ session: targets.session() }),
   revokeRenewals: ({ random, targets }) => ({ session: targets.session(), reason: random.pick(texts) }),
-  acquire: (context) => (context.random.chance(0.3) ? retry(context) : undefined) ?? newAcquire(context),
+  acquire: (context) =>
+    (context.random.chance(hasBacklog(context.state) ? 0.5 : 0.3) ? retry(context) : undefined) ?? newAcquire(context),
   cancelRequest: (context) => {
-    const { lock, session, requestId } = context.targets.recent(context.acquires) ?? newAcquire(context)
+    const { lock, session, requestId } = earlierAcquire(context) ?? newAcquire(context)
     if (!isOdd(context)) return { lock, session, requestId }
     return context.random.pick(
       [newAcquire(context), { lock: context.targets.lock(), session, requestId }].map(addressOf),
@@ -149,7 +152,7 @@ function submittedAt({ time, random, oddity }: Context): ClusterTime {
 /** The history of runs has a quarter of the limit, and runs with `keep` have three quarters of that. */
 function memoryLimit({ state, random }: Context): number | null {
   const { historyBytes, keptBytes } = state.jobs
-  if (historyBytes > 0 && random.chance(0.3)) {
+  if (historyBytes > 0 && random.chance(0.2)) {
     const exactBytes = random.pick([historyBytes, Math.ceil((keptBytes * 4) / 3) || historyBytes])
     return 4 * (exactBytes + random.whole(-1, 1))
   }
@@ -194,10 +197,17 @@ function newAcquire(context: Context): Acquire {
   return command
 }
 
+/** Most often, this is the acquire of a request that is still in the table. */
+function earlierAcquire({ random, targets, acquires }: Context): Acquire | undefined {
+  const request = random.chance(0.7) ? targets.request() : undefined
+  const original = request && acquires.find(({ requestId }) => requestId === clientRequestId(request.id))
+  return original ?? targets.recent(acquires)
+}
+
 /** A retry is a new call. Sometimes it differs from its request in one field. */
 function retry(context: Context): Acquire | undefined {
-  const { random, targets, acquires } = context
-  const earlier = targets.recent(acquires)
+  const { random, targets } = context
+  const earlier = earlierAcquire(context)
   if (earlier === undefined) return undefined
   if (!isOdd(context)) return { ...earlier, ...call(context) }
   const { once } = earlier

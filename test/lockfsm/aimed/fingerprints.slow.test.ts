@@ -10,7 +10,7 @@ import { fingerprintOf } from './fingerprint.ts'
 import { recordedVersion, traceOf } from './trace.ts'
 
 const path = `${root}test/lockfsm/aimed/fingerprints.txt`
-const seeds = Array.from({ length: 1500 }, (_, seed) => seed)
+const seeds = Array.from({ length: 2000 }, (_, seed) => seed)
 const seedsPerTest = 50
 
 function lineOf(seed: number): string {

@@ -2,7 +2,9 @@
 // state the history has left it. Some get a target that has ended or never existed.
 import { asLockName, asSessionId, asToken } from '../../../src/base/ids.ts'
 import type { LockName, SessionId } from '../../../src/base/ids.ts'
+import { hasBacklog } from '../../../src/lockfsm/rules/work-budget.ts'
 import type { CommandId, NamedGrant } from '../../../src/lockfsm/state/command.ts'
+import { hasRequestEnded } from '../../../src/lockfsm/state/deadlines.ts'
 import { grantedAttemptsOf } from '../../../src/lockfsm/state/state.ts'
 import type { LockState, Request, Session } from '../../../src/lockfsm/state/state.ts'
 import type { Random } from '../../support/random.ts'
@@ -47,6 +49,14 @@ export class Targets {
     const { state } = this.#table
     const live = this.#random.chance(0.95) ? this.recent(sessionsIn(state)) : undefined
     return live?.id ?? asSessionId(`s-${state.nextSequence - this.#random.whole(0, 5)}`)
+  }
+
+  /** During a backlog, this is often a request that has ended but is not removed yet, or one that waits. */
+  request(): Request | undefined {
+    const { state } = this.#table
+    const requests = requestsIn(state).filter(({ lock }) => lock.name !== clogLock)
+    const delicate = requests.filter((request) => request.token === null || hasRequestEnded(request, state.time))
+    return this.recent(hasBacklog(state) && delicate.length > 0 && this.#random.chance(0.7) ? delicate : requests)
   }
 
   /** The request that lists this command among its attempts. */
