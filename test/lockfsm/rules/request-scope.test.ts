@@ -84,6 +84,15 @@ for (const [when, create] of Object.entries(unscoped)) {
   })
 }
 
+t.test("of several identities' requests with one id, an operator means the oldest for the named lock", async (t) => {
+  const table = new Table()
+  table.as('bob').hold({ lock: 'unrelated' })
+  table.as('ann').hold({ requestId, lock: 'elsewhere' })
+  table.hold()
+  for (const identity of ['cy', 'bob']) table.as(identity).acquire({ requestId, waitMs: 60_000 })
+  t.match(table.as('operator', { mayOperate: true }).cancel(requestId), { state: 'withdrawn', ownedBy: 'cy' })
+})
+
 t.test("a lookup does not fall back to another identity's request, nor later to its tombstone", async (t) => {
   const table = new Table({ version: 4 })
   const { token } = table.as('ann').hold({ requestId })

@@ -143,6 +143,31 @@ t.test('a reader that queues behind a writer waits for that writer', async (t) =
   t.same(cyclesWith({ reader: 'b' }), [[], undefined], 'an ordinary queue is no deadlock')
 })
 
+t.test('a waiter shares a semaphore only with the same owner and identity, or else the same session', async (t) => {
+  type Party = { owner: string | null; identity: string | null; session: 0 | 1 }
+  const cycleCountWith = (holder: Party, waiter: Party): number => {
+    const { table, ask, cycles } = world()
+    const sessions = [table.open(minute), table.open(minute)] as const
+    const askAs = ({ owner, identity, session }: Party, lock: string, options: AcquireOptions = {}) => {
+      table.as(identity)
+      ask(owner, lock, { session: sessions[session], ...options })
+    }
+    const other: Party = { owner: 'other', identity: null, session: 0 }
+    askAs(holder, 'semaphore', { limit: 2 })
+    askAs(other, 'semaphore', { limit: 2 })
+    askAs(waiter, 'x')
+    askAs(waiter, 'semaphore', { limit: 2, permits: 2 })
+    askAs(other, 'x')
+    return cycles().length
+  }
+  const named: Party = { owner: 'a', identity: 'ann', session: 0 }
+  const unnamed: Party = { owner: null, identity: null, session: 0 }
+  t.equal(cycleCountWith(named, { ...named, session: 1 }), 0)
+  t.equal(cycleCountWith(named, { ...named, identity: 'bob' }), 1)
+  t.equal(cycleCountWith(unnamed, unnamed), 0)
+  t.equal(cycleCountWith(unnamed, { ...unnamed, session: 1 }), 1)
+})
+
 t.test('the search says when it has stopped at its limit', async (t) => {
   const { ask, search, cycles } = world()
   for (let pair = 0; pair <= deadlockLimits.cyclesMax; pair++)

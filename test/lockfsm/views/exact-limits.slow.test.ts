@@ -1,7 +1,7 @@
 // The limits of the views, from both sides. The reference views (model/) cover only tables that are too small to reach them.
 import t from 'tap'
 import { asRequestId, asSessionId, asToken } from '../../../src/base/ids.ts'
-import type { LockName } from '../../../src/base/ids.ts'
+import type { LockName, Sequence } from '../../../src/base/ids.ts'
 import { currentStateEvents } from '../../../src/lockfsm/views/current-state-events.ts'
 import { findDeadlocks } from '../../../src/lockfsm/views/deadlocks.ts'
 import { listFolders } from '../../../src/lockfsm/views/folders.ts'
@@ -10,14 +10,16 @@ import { fullestSession, longestMultiLockQueue, longestQueue } from '../../../sr
 import {
   checkToken,
   listLocks,
+  listSessions,
   lockRange,
   sliceSession,
   viewLock,
   viewRequest,
 } from '../../../src/lockfsm/views/queries.ts'
+import { groupNames } from '../../../src/lockfsm/views/partitions.ts'
 import { groupRequests } from '../../../src/lockfsm/views/workers.ts'
 import { CrowdTable, day } from '../crowd-table.ts'
-import { lockNamed } from '../table.ts'
+import { lockNamed, openSession } from '../table.ts'
 
 const x = lockNamed('x')
 const padded = (index: number): string => `${index}`.padStart(5, '0')
@@ -69,6 +71,35 @@ t.test('a filtered page scans 20,000 locks, and a prefix is resynchronized in ba
     resynchronized,
     Array.from({ length: 1000 }, (_, index) => padded(index)),
   )
+})
+
+t.test(
+  'during a backlog, a page ends after 125,000 shared holders, and leaves later folders to the next',
+  async (t) => {
+    const table = new CrowdTable({ phaseWorkMax: 1 })
+    table.acquireMany(125_001, (index) => ({ lock: index === 0 ? 'b' : 'a', mode: 'shared' }))
+    table.acquireMany(2, (index) => ({ lock: `c/${index}` }))
+    table.acquireMany(2, (index) => ({ lock: `expiring-${index}`, ttlMs: 1000 }))
+    const { state } = table
+    const firstPage = () => listFolders(state, { prefix: '', after: null, limit: 10 }, (page) => lockRange(state, page))
+    t.match(firstPage(), { folders: [{ prefix: 'c/' }], next: null })
+    table.at(1000)
+    t.match(firstPage(), { locks: [{ lock: 'a' }, { lock: 'b' }], folders: [], next: 'b' })
+  },
+)
+
+t.test('a page of sessions, and the search for partition groups, read 100,000 sessions', async (t) => {
+  const table = new CrowdTable()
+  // The harness checks the invariants after each entry only while a table has few requests.
+  table.acquireMany(5000, (index) => ({ lock: padded(index) }))
+  const pageAfter = (after: Sequence | null) => listSessions(table.state, { after, limit: 10, ownedBy: 'ann' })
+  const isPartial = () => groupNames(table.state, { prefix: '', after: null }).isPartial
+  table.sendMany(100_000, (index) => openSession({ requestId: `open-${index}`, submittedAt: 0 }))
+  t.same([pageAfter(null), isPartial()], [{ sessions: [], next: null }, false])
+  const session = table.as('ann').open()
+  const first = pageAfter(null)
+  t.same([first.sessions, isPartial()], [[], true])
+  t.match(pageAfter(first.next), { sessions: [{ session }], next: null })
 })
 
 t.test('a session is read in slices of 10,000 requests, as it was at the first slice', async (t) => {
@@ -174,3 +205,13 @@ t.test(
     t.same([isPartialWith(500), isPartialWith(501)], [false, true])
   },
 )
+
+t.test('the search for deadlocks reads 50,000 waiters', async (t) => {
+  const table = new CrowdTable()
+  table.acquireMany(3 + 49_998, (index) => ({ lock: `anonymous-${index % 3}`, waitMs: day }))
+  table.acquireMany(2, (index) => ({ owner: `${index}`, lock: `${index}` }))
+  table.acquireMany(2, (index) => ({ owner: `${index}`, lock: `${index ^ 1}`, waitMs: day }))
+  t.match(searchAfterWaiting(table), { deadlocks: { length: 1 }, isPartial: false })
+  table.acquire({ lock: '0', waitMs: day })
+  t.match(searchAfterWaiting(table), { isPartial: true })
+})

@@ -1,6 +1,7 @@
 // The reference for the views of locks, holders and waiters.
 import { asLockName, asToken } from '../../../../src/base/ids.ts'
 import type { LockName } from '../../../../src/base/ids.ts'
+import { grantEndReason } from '../../../../src/lockfsm/state/deadlines.ts'
 import { clientRequestId } from '../../../../src/lockfsm/state/request-ids.ts'
 import type { Request } from '../../../../src/lockfsm/state/state.ts'
 import { currentStateEvents } from '../../../../src/lockfsm/views/current-state-events.ts'
@@ -133,12 +134,23 @@ function checkTokens(records: Records, name: LockName): void {
     const valid = records.isLive(grant)
     const isAdded = valid && !first.some(({ token }) => token === named.token)
     const holders = isAdded ? [...first, { token: named.token }] : first
-    compare(`token ${named.token}`, checkToken(state, named), { valid, holders, ...(valid && { endedBy: undefined }) })
+    compare(`token ${named.token}`, checkToken(state, named), { valid, holders, ...endingOf(records, grant) })
     compare('whether a grant has no owner', ownerlessGrant(state, named) === grant, grant.options.identity === null)
   }
   const unused = { lock: name, token: asToken(state.nextToken) }
   compare('an unused token', checkToken(state, unused), { valid: false, endedBy: 'unknown', holders: first })
   compare('the grant of an unused token', ownerlessGrant(state, unused), null)
+}
+
+/** A grant that has ended but is not removed yet has the reason of the operator who ended it. */
+function endingOf(records: Records, grant: Request) {
+  if (records.isLive(grant)) return { endedBy: undefined, reason: undefined }
+  const endedBy = grantEndReason(grant, records.state.time)
+  const reasons: Partial<Record<string, string | null | undefined>> = {
+    broken: records.state.breaks.find(({ lock }) => lock === grant.lock.name)?.reason,
+    revoked: (grant.options.revocation ?? grant.session?.revocation)?.reason,
+  }
+  return { endedBy, reason: reasons[endedBy] ?? undefined }
 }
 
 function checkKey(records: Records, name: LockName): void {
