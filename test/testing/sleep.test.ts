@@ -84,6 +84,8 @@ for (const time of ['real', 'virtual'] as const) {
     const cluster = await TestCluster.start({ time, nodes: 1 })
     const abandoned = cluster.sleep(hourMs)
     await cluster.stop()
+    // Node.js reports unhandled rejections before the next turn of the event loop.
+    await new Promise((resolve) => setImmediate(resolve))
     await t.rejects(abandoned, stopped)
   })
 }
