@@ -22,7 +22,7 @@ t.test('the curl worker of the guide shares a group with a Node.js worker, and i
   await until('the first worker has all partitions', async () => worker.partitions.length === 4)
 
   const stopFile = join(cluster.directory, 'stop')
-  const script = commandsBelow('docs/guides/writing-a-client.md', 'Partition workers')
+  const script = commandsBelow('docs/reference/client-protocol.md', 'Partition workers')
     .replace('http://127.0.0.1:7101', url)
     .replace(/^for .*; do/m, `until [ -e '${stopFile}' ]; do`)
   const child = spawnForTest('bash', ['-c', script], { stdio: ['ignore', 'pipe', 'pipe'] })

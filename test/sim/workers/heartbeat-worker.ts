@@ -1,4 +1,4 @@
-// A partition worker that follows the rules for client authors (docs/guides/writing-a-client.md), on virtual time.
+// A partition worker that follows the rules for client authors (docs/reference/client-protocol.md), on virtual time.
 import { setMaxListeners } from 'node:events'
 import type { Static } from 'typebox'
 import type { Heartbeat, HeartbeatBody } from '../../../src/api/index.ts'

@@ -1,4 +1,4 @@
-// A scheduler that follows the rules for client authors (docs/guides/writing-a-client.md), on virtual time. It asks the
+// A scheduler that follows the rules for client authors (docs/reference/client-protocol.md), on virtual time. It asks the
 // nodes what to do, and executes runs with `once` of the Node.js client.
 import type { Static } from 'typebox'
 import type { NextRun, NextRunBody } from '../../../src/api/index.ts'

@@ -1,4 +1,4 @@
-// The table of connection cases, which every client must pass. docs/guides/writing-a-client.md states their rules.
+// The table of connection cases, which every client must pass. docs/reference/client-protocol.md states their rules.
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'

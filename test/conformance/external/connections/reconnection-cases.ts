@@ -1,5 +1,5 @@
 // The cases for slow handshakes, idle connections, busy work and slow key files. Each is a rule under "Reconnecting" in
-// docs/guides/writing-a-client.md. Their delays are part of the fault, and many have a real deadline.
+// docs/reference/client-protocol.md. Their delays are part of the fault, and many have a real deadline.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
