@@ -1,11 +1,11 @@
-// Runs the programs of the manual's Redis guide.
+// Runs the programs of the manual's pages on Redis libraries.
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
-import { redisGuide } from '../support/docs/pages.ts'
+import { redisPages } from '../support/docs/pages.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { until } from '../support/processes/process-cluster.ts'
 
@@ -43,22 +43,22 @@ export interface Program {
   readonly text: string
 }
 
-/** Returns the programs directly below a heading of the Redis guide. */
+/** Returns the programs directly below a heading, on either page. */
 export function programsBelow(heading: string): readonly [Program, ...Program[]] {
-  const guide = readFileSync(join(root, redisGuide), 'utf8')
-  const section = guide.split(/^#{2,} /m).find((text) => text.startsWith(`${heading}\n`)) ?? ''
-  const blocks = [...section.matchAll(/^```(sh|js|python|php|ruby|go|java)\n(?:<\?php\n)?(.*?)^```$/gms)]
+  const manual = redisPages.map((page) => readFileSync(join(root, page), 'utf8')).join('')
+  const sections = manual.split(/^#{2,} /m).filter((text) => text.startsWith(`${heading}\n`))
+  const blocks = [...sections.join('').matchAll(/^```(sh|js|python|php|ruby|go|java)\n(?:<\?php\n)?(.*?)^```$/gms)]
   const [first, ...others] = blocks.map(
     ([, language, text = '']) =>
-      ({ language, text: language === 'java' ? inApplication(text, guide) : text }) as Program,
+      ({ language, text: language === 'java' ? inApplication(text, manual) : text }) as Program,
   )
-  if (first === undefined) throw new Error(`the Redis guide has no program below "${heading}"`)
+  if (first === undefined) throw new Error(`the manual has no Redis program below "${heading}"`)
   return [first, ...others]
 }
 
-/** Completes a Java class of the guide with its imports, and with a Spring Boot application that has the guide's properties. */
-function inApplication(text: string, guide: string): string {
-  const [, properties = ''] = /^```properties\n(.*?)^```$/ms.exec(guide) ?? []
+/** Completes a Java class of the manual with its imports, and with a Spring Boot application that has the manual's properties. */
+function inApplication(text: string, manual: string): string {
+  const [, properties = ''] = /^```properties\n(.*?)^```$/ms.exec(manual) ?? []
   return sourceOf('Application.java').replace('PROPERTIES', properties) + text
 }
 

@@ -23,8 +23,8 @@ export function blocksOf(page: string): readonly Block[] {
   }))
 }
 
-/** test/redis runs the programs of this page, which need Redis libraries. */
-export const redisGuide = 'docs/guides/redis.md'
+/** test/redis runs the programs of these pages, which need Redis libraries. */
+export const redisPages = ['docs/guides/redis.md', 'docs/reference/redis-libraries.md']
 
 /** test/drill runs the recipes of this page, which run until they are stopped. */
 export const deploymentGuide = 'docs/guides/deploying.md'
@@ -53,7 +53,7 @@ export function developerBlocks(): readonly Block[] {
       .map((file) => `${directory}/${file}`)
   const pages = ['README.md', 'docs/getting-started.md', ...pagesIn('docs/concepts'), ...pagesIn('docs/guides')]
   return [...pages, ...fencingPages, ...developerReference]
-    .filter((page) => ![redisGuide, deploymentGuide, transactionGuide, webGuide].includes(page))
+    .filter((page) => ![...redisPages, deploymentGuide, transactionGuide, webGuide].includes(page))
     .flatMap(blocksOf)
 }
 
