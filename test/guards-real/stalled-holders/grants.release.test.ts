@@ -55,7 +55,7 @@ await admin.query(`
 type OpenHolder = (t: Test) => Promise<Holder>
 
 function recipe(heading: string, language: string): string {
-  return printedCode({ page: 'docs/guides/multi-locks.md', heading, language }).replace(/\b30(s|_000)/, '4$1')
+  return printedCode({ page: 'docs/guides/fencing/multi-locks.md', heading, language }).replace(/\b30(s|_000)/, '4$1')
 }
 
 function source(file: string, marker: string, code: string): string {

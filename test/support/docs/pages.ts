@@ -42,7 +42,9 @@ export const productionGuide = 'docs/operations/production.md'
 const developerReference = ['client-protocol', 'jobs', 'redis', 'run'].map((name) => `docs/reference/${name}.md`)
 
 /** The pages of the stores whose programs are complete. test/guards-real runs the recipes of the other stores. */
-const fencingPages = ['postgresql-node', 'redis', 'files'].map((name) => `docs/guides/fencing/${name}.md`)
+const fencingPages = ['postgresql-node', 'redis', 'files', 'multi-locks'].map(
+  (name) => `docs/guides/fencing/${name}.md`,
+)
 
 /** Returns the runnable blocks of the other pages for developers. They are written for the cluster of `./cluster.sh up`. */
 export function developerBlocks(): readonly Block[] {
