@@ -11,7 +11,7 @@ import { StorePage } from './store-page.ts'
 t.setTimeout(300_000)
 
 const server = await startMongodb(t)
-const page = new StorePage('mongodb')
+const page = new StorePage('docs/guides/fencing/mongodb.md')
 const { guard, ship, withGuard, deposit } = await importMongoRecipe(page.next('ship') + page.next('deposit'))
 
 t.test('the page has no other statement', async (t) => t.same(page.remaining, []))

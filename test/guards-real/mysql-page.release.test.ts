@@ -24,7 +24,7 @@ function source(file: string, recipe: string): string {
   return replaceIn(readFileSync(join(root, 'test/guards-real/mysql-programs', file), 'utf8'), '// THE RECIPE', recipe)
 }
 
-async function followInstallation(t: Test, server: MysqlServer, page: StorePage): Promise<void> {
+async function followInstallation(t: Test, server: MysqlServer, page: StorePage, reference: StorePage): Promise<void> {
   const admin = server.pool(t, { multipleStatements: true, connectionLimit: 1 })
   const client = `'${server.client}' --no-defaults --host=127.0.0.1 --port=${server.port} --user=root`
   const installation = `mysql() { ${client} "$@"; }; ${page.next('mysql.sql')}`
@@ -48,7 +48,7 @@ async function followInstallation(t: Test, server: MysqlServer, page: StorePage)
     await assertGuards(t, server, { user: 'app' })
   })
 
-  const oracleMode = page.next('sql_mode')
+  const oracleMode = reference.next('sql_mode')
   if (server.flavor === 'mariadb') {
     await t.test('a session in Oracle mode can call the guard', async (t) => {
       const session = server.pool(t, { multipleStatements: true, connectionLimit: 1 })
@@ -58,14 +58,14 @@ async function followInstallation(t: Test, server: MysqlServer, page: StorePage)
     })
   }
 
+  // The settings for Prisma follow these two. npm has no schema engine of Prisma for MySQL, so they cannot be tested.
+  const exclusions = new StorePage('docs/guides/fencing.md', 'Alembic, Drizzle and Prisma')
   await t.test('the exclusion keeps Alembic from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: alembic, setting: page.next('include_name') }),
+    testExclusion(t, database, { generator: alembic, setting: exclusions.next('include_name') }),
   )
   await t.test('the exclusion keeps Drizzle Kit from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: drizzleKit, setting: page.next('tablesFilter') }),
+    testExclusion(t, database, { generator: drizzleKit, setting: exclusions.next('tablesFilter') }),
   )
-  // The page says that this setting is untested, because npm has no schema engine of Prisma for MySQL.
-  page.next('externalTables')
 
   await database.reset()
   await admin.query(`${grants} CREATE TABLE orders AS SELECT 17 AS id, 'pending' AS state; GRANT ALL ON orders TO app`)
@@ -133,16 +133,17 @@ ship(engine, types.SimpleNamespace(name="orders", token=int(sys.argv[1])), 17)`
 for (const flavor of ['mysql', 'mariadb'] as const) {
   await t.test(flavor, async (t) => {
     const server = await startMysql(t, flavor)
-    const page = new StorePage('mysql')
-    await followInstallation(t, server, page)
+    const page = new StorePage('docs/guides/fencing/mysql.md')
+    const reference = new StorePage('docs/reference/guards.md', 'MySQL and MariaDB')
+    await followInstallation(t, server, page, reference)
     await followRecipes(t, server, page)
 
     await t.test('the removal leaves only the tables of the application', async (t) => {
       const admin = server.pool(t, { multipleStatements: true })
-      await admin.query(page.next('DROP TABLE holdfast_tokens'))
+      await admin.query(reference.next('DROP TABLE holdfast_tokens'))
       t.same((await admin.query('SHOW TABLES'))[0], [{ Tables_in_shop: 'orders' }])
       t.same((await admin.query("SHOW PROCEDURE STATUS WHERE Db = 'shop'"))[0], [])
     })
-    t.same(page.remaining, [], 'no statement is left')
+    t.same([...page.remaining, ...reference.remaining], [], 'no statement is left')
   })
 }

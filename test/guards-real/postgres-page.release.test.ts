@@ -1,4 +1,4 @@
-// Runs every statement of the PostgreSQL page as it is printed, in the order of the page.
+// Runs every statement that the manual prints for the PostgreSQL guard, in the order of each page.
 import { dirname, delimiter } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -14,7 +14,9 @@ import { StorePage } from './store-page.ts'
 
 t.setTimeout(600_000)
 
-const page = new StorePage('postgresql')
+const page = new StorePage('docs/guides/fencing/postgresql.md')
+const exclusions = new StorePage('docs/guides/fencing.md', 'Alembic, Drizzle and Prisma')
+const reference = new StorePage('docs/reference/guards.md', 'PostgreSQL')
 const server = await startPostgres(t)
 const admin = await server.connect()
 const stale = { code: 'LK412' }
@@ -47,16 +49,16 @@ const database: MigratedDatabase = {
 
 async function followInstallation(t: Test): Promise<void> {
   await t.test('the exclusion keeps Alembic from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: alembic, setting: page.next('include_name') }),
+    testExclusion(t, database, { generator: alembic, setting: exclusions.next('include_name') }),
   )
   await t.test('the exclusion keeps Drizzle Kit from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: drizzleKit, setting: page.next('tablesFilter') }),
+    testExclusion(t, database, { generator: drizzleKit, setting: exclusions.next('tablesFilter') }),
   )
   await t.test('the exclusion keeps Prisma 6 from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: prisma6, setting: page.next('externalTables') }),
+    testExclusion(t, database, { generator: prisma6, setting: exclusions.next('externalTables') }),
   )
   await t.test('the exclusion keeps Prisma 8 from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: prisma8, setting: page.next('@@control') }),
+    testExclusion(t, database, { generator: prisma8, setting: exclusions.next('@@control') }),
   )
 
   await admin.query('ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC')
@@ -91,7 +93,7 @@ async function followTransactions(t: Test, guard: string): Promise<void> {
   })
 
   await t.test('a reader cannot write', async (t) => {
-    const readOnly = page.next('READ ONLY')
+    const readOnly = reference.next('READ ONLY')
     await t.resolves(transaction(guard, readOnly, 'TABLE orders'))
     await t.rejects(transaction(guard, readOnly, write), { message: /in a read-only transaction/ })
   })
@@ -109,15 +111,15 @@ async function followAdministration(t: Test, guard: string): Promise<void> {
     await holder.query(`BEGIN; ${guardOf('blocked', 33)}`)
     const waiting = successor.query(guardOf('blocked', 34))
     await untilOneWaits(admin)
-    const { rows } = await admin.query(page.next('pg_blocking_pids'))
-    await admin.query(replaceIn(page.next('pg_terminate_backend'), 'PID', String(rows[0].pid)))
+    const { rows } = await admin.query(reference.next('pg_blocking_pids'))
+    await admin.query(replaceIn(reference.next('pg_terminate_backend'), 'PID', String(rows[0].pid)))
     await t.resolves(waiting)
   })
 
   await t.test('a token in each row rejects a former holder', async (t) => {
     await admin.query('CREATE TABLE accounts AS SELECT 1 AS id, 100 AS balance')
-    await admin.query(page.next('holdfast_guard_table'))
-    const read = page.next('RETURNING')
+    await admin.query(reference.next('holdfast_guard_table'))
+    const read = reference.next('RETURNING')
     t.same((await admin.query(read, [34, 1])).rows, [{ id: 1, balance: 100, fencing_token: '34' }])
     await t.rejects(admin.query(read, [33, 1]), stale)
   })
@@ -142,7 +144,7 @@ async function followAdministration(t: Test, guard: string): Promise<void> {
   await t.test(
     'the removal leaves nothing of the guard, and the tables keep their rows and accept writes',
     async (t) => {
-      await admin.query(page.next('DROP TABLE holdfast_tokens'))
+      await admin.query(reference.next('DROP TABLE holdfast_tokens'))
       const { rows } = await admin.query(`SELECT proname FROM pg_proc WHERE proname LIKE '%holdfast%'
     UNION SELECT relname FROM pg_class WHERE relname LIKE '%holdfast%' UNION SELECT tgname FROM pg_trigger`)
       t.same(rows, [])
@@ -157,5 +159,5 @@ await t.test('the statements run in the order of the page', async (t) => {
   const guard = page.next('holdfast_guard_transaction')
   await followTransactions(t, guard)
   await followAdministration(t, guard)
-  t.same(page.remaining, [], 'no statement is left')
+  t.same([...page.remaining, ...exclusions.remaining, ...reference.remaining], [], 'no statement is left')
 })

@@ -11,7 +11,7 @@ import { StorePage } from './store-page.ts'
 
 t.setTimeout(300_000)
 
-const page = new StorePage('redis')
+const page = new StorePage('docs/guides/fencing/redis.md')
 const server = await startRedis(t)
 const redis = server.connect()
 const tag = hashTag('orders')

@@ -9,7 +9,7 @@ import { StorePage } from './store-page.ts'
 t.setTimeout(300_000)
 
 const { s3, port } = await startS3(t)
-const page = new StorePage('s3')
+const page = new StorePage('docs/guides/fencing/s3.md')
 const printed = page.next('guardedGet') + page.next('checkConditionalWrites') + page.next('publish')
 const { guardedGet, guardedPut, checkConditionalWrites, publish } = await importS3Recipe(printed)
 const objectAt = (Key: unknown): S3Object => ({ Bucket: bucket, Key: String(Key) })

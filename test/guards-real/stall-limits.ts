@@ -62,7 +62,7 @@ export async function testStallLimits(t: Test, server: PostgresServer): Promise<
   })
 
   await t.test("the manual's query finds the blocking holder, also for a role without privileges", async (t) => {
-    const page = 'docs/guides/fencing/postgresql.md'
+    const page = 'docs/reference/guards.md'
     const query = printedCode({ page, heading: 'Find and end a blocking holder', language: 'sql' })
     await holder.query("BEGIN; SELECT holdfast_guard('blocked', 33)")
     t.same((await operator.query(query)).rows, [])

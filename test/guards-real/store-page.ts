@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../support/compiled.ts'
+import { sectionOf } from '../support/docs/pages.ts'
 
 const blockOrSpan = /^```\w*\n(.*?)^```$|`([^`\n]+)`/gms
 
@@ -13,9 +14,11 @@ export class StorePage {
   readonly remaining: string[]
   readonly #path: string
 
-  constructor(store: 'postgresql' | 'mysql' | 'mongodb' | 's3' | 'redis') {
-    this.#path = `docs/guides/fencing/${store}.md`
-    const matches = [...readFileSync(join(root, this.#path), 'utf8').matchAll(blockOrSpan)]
+  /** With a second-level heading, it takes only the section below that heading. */
+  constructor(path: string, heading?: string) {
+    this.#path = path
+    const text = heading === undefined ? readFileSync(join(root, path), 'utf8') : sectionOf(path, heading)
+    const matches = [...text.matchAll(blockOrSpan)]
     this.remaining = matches.flatMap(([, block, span = '']) => {
       if (block !== undefined) return [block]
       return inlineStatement.test(span) ? [span] : []

@@ -87,9 +87,16 @@ export function commandsBelow(page: string, heading: string): string {
 
 /** Returns the blocks of one language in the section under a second-level heading. */
 export function codeBelow(page: string, heading: string, language: 'sh' | 'dockerfile'): string {
-  const sections = readFileSync(`${root}${page}`, 'utf8').split(/^## /m)
-  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? ''
+  const section = sectionOf(page, heading)
   const blocks = [...section.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'gms'))].map(([, text]) => text)
   if (blocks.length === 0) throw new Error(`${page} has no ${language} block below "${heading}"`)
   return blocks.join('')
+}
+
+/** Returns the section under a second-level heading, including its subsections. */
+export function sectionOf(page: string, heading: string): string {
+  const sections = readFileSync(`${root}${page}`, 'utf8').split(/^## /m)
+  const section = sections.find((text) => text.startsWith(`${heading}\n`))
+  if (section === undefined) throw new Error(`${page} has no heading "${heading}"`)
+  return section
 }
