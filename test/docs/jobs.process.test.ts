@@ -18,6 +18,7 @@ import { environmentFor } from '../support/processes/command-line.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const jobsGuide = 'docs/guides/jobs.md'
+const crontabGuide = 'docs/guides/crontab.md'
 
 t.test('every nightly schedule has eight attempts, the last of which starts after half an hour', async (t) => {
   const pages = [jobsGuide, deploymentGuide, productionGuide, 'docs/guides/java.md', 'docs/guides/nestjs.md']
@@ -69,7 +70,7 @@ async function runCrontab(t: Test, page: string, { needsKey }: { needsKey: boole
 }
 
 t.test('each crontab line of the guide executes its task once, under a dated name', async (t) => {
-  t.same(await runCrontab(t, jobsGuide, { needsKey: false }), [
+  t.same(await runCrontab(t, crontabGuide, { needsKey: false }), [
     'backup.sh backup 2026-12-24 1',
     'sync.sh sync 2026-12-24T03:05Z 1',
     'dump.sh database - -',
@@ -91,7 +92,7 @@ async function prepareBackup(t: Test, script: string) {
   const file = join(directory, 'shop.sql.gz')
   writeFileSync(file, gzipSync('yesterday'))
   writeFileSync(join(directory, 'bin/pg_dump'), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
-  const printed = printedCode({ page: jobsGuide, heading: 'Pipes and redirections', language: 'text' })
+  const printed = printedCode({ page: crontabGuide, heading: 'Pipes and redirections', language: 'text' })
   const [command = ''] = crontabCommands(printed, directory)
   return {
     command,

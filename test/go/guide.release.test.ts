@@ -1,9 +1,10 @@
-// Compiles and runs the code in the Go guide, with a real node and gocron.
+// Compiles and runs the Go code of the manual, with a real node and gocron.
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { testExample } from '../examples/run-example.ts'
 import { root } from '../support/compiled.ts'
+import { printedCode } from '../support/docs/printed.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { build, buildProject, guide, moduleDirectory, run } from './go.ts'
 
@@ -32,6 +33,7 @@ t.test('the workers run, and gocron executes each run once', { ...options }, asy
     'package main',
     ...imports.map((path) => `import "${path}"`),
     ...functions,
+    printedCode({ page: 'docs/reference/jobs.md', heading: 'Keep existing gocron tasks', language: 'go' }),
     workerIn('jobs'),
     workerIn('partitions'),
   ].join('\n')

@@ -1,4 +1,4 @@
-// This program calls the functions of docs/guides/go.md, which
+// This program calls the Go functions of the manual, which
 // ../guide.release.test.ts adds to its package. It prints what they did.
 package main
 
