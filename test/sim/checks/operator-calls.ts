@@ -1,4 +1,4 @@
-// Checks the commands of operators against the times of their calls (docs/guides/revoking.md, "Commands that time out"). A log with a
+// Checks the commands of operators against the times of their calls (docs/reference/nodes.md, "Commands that time out"). A log with a
 // late command is consistent, so no other check objects to it. The commands have no tags, so they are counted by node, kind and lock.
 import { assert } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
