@@ -39,7 +39,9 @@ const webGuide = 'docs/guides/web-requests.md'
 export const productionGuide = 'docs/operations/production.md'
 
 /** The reference pages that continue a guide for developers. */
-const developerReference = ['client-protocol', 'jobs', 'redis', 'run'].map((name) => `docs/reference/${name}.md`)
+const developerReference = ['client-protocol', 'guards', 'jobs', 'redis', 'run'].map(
+  (name) => `docs/reference/${name}.md`,
+)
 
 /** The pages of the stores whose programs are complete. test/guards-real runs the recipes of the other stores. */
 const fencingPages = ['postgresql-node', 'redis', 'files', 'multi-locks'].map(
