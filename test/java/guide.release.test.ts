@@ -8,6 +8,7 @@ import { delimiter, dirname, join } from 'node:path'
 import { runExample } from '../examples/run-example.ts'
 import { startPostgres } from '../guards-real/postgres-server.ts'
 import { root } from '../support/compiled.ts'
+import { printedCode } from '../support/docs/printed.ts'
 import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
@@ -21,6 +22,9 @@ const blocks = [...guide.matchAll(/^```\w+\n(.*?)^```$/gms)].map(([, text = ''])
 const code = (start: RegExp): string => blocks.filter((text) => start.test(text)).join('\n')
 const fill = (file: string, start: RegExp): string => readProgram(file).replace(/.*THE GUIDE'S CODE.*/, code(start))
 
+const schedule = printedCode({ page: 'docs/guides/jobs.md', heading: 'Schedules', language: 'java' })
+const methods = fill('Guide.java', /^(static|@Test)/).replace('// THE SCHEDULE', schedule)
+
 const nightly = '30 2 * * *'
 const startedAt = new Date()
 /** A new job catches up with this one run. With a frequent schedule, a JVM that starts slowly would miss its first. */
@@ -30,7 +34,7 @@ const parent = temporaryDirectory(t)
 const project = createProject('maven', {
   'pom.xml': fill('pom.xml', /^<dependency>/),
   'src/main/java/Invoices.java': code(/^import/),
-  'src/main/java/Guide.java': fill('Guide.java', /^(static|@Test)/).replaceAll(nightly, '*/2 * * * * *'),
+  'src/main/java/Guide.java': methods.replaceAll(nightly, '*/2 * * * * *'),
   'src/main/java/Application.java': fill('Application.java', /^@Configuration/).replaceAll(nightly, justDue),
 })
 const libraries = join(project, 'target/dependency')

@@ -14,12 +14,19 @@ public class Guide {
     grant.ensureActive();
   }
 
+  static class Tasks {
+    static void report(ScheduledRun run) {
+      System.out.println("writing the report for " + run.plannedAt());
+    }
+  }
+
   public static void main(String[] args) throws Exception {
     new Guide().lostLockStopsTheWork();
     try (var client = HoldfastClient.create()) {
       importAll(client, List.of("a.csv"));
       campaign(client, "10.0.0.7");
       startJobs(client);
+      // THE SCHEDULE
       System.in.readAllBytes();
     }
   }
