@@ -1,4 +1,4 @@
-# Builds the artifacts of a tag, and attaches them to the run. It publishes nothing; see CONTRIBUTING.md.
+# Builds the artifacts of a tag, and attaches them to the run. It publishes nothing; see RELEASING.md.
 name: Release
 
 on:
