@@ -73,7 +73,7 @@ t.test('a bundled serverless handler survives a freeze, reports a busy lock or a
   }
   const runtimes = [await start('cjs'), await start('esm')]
   for (const { invoke, child } of runtimes) {
-    t.same([await invoke('17'), await invoke('busy')], ['204', '409'])
+    t.same([await invoke('17'), await invoke('busy')], ['204', '423'])
     child.kill('SIGSTOP')
     t.has(await client.inspect('orders/17'), { holders: { length: 0 } }, 'the frozen process holds nothing')
   }
