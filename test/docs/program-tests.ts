@@ -1,0 +1,97 @@
+// Names the tests that run the programs of the manual, by page and language. The `sh` and `js` blocks of the pages for
+// developers need no entry, because `developerBlocks` finds them.
+
+/** For each page below `docs`, a value for each language of its programs. */
+type ByPageAndLanguage = Readonly<Record<string, Readonly<Record<string, string>>>>
+
+const redisLibraries = 'test/redis/libraries.lease.release.test.ts'
+const redisJavaAndGo = 'test/redis/java-go.lease.release.test.ts'
+const multiLocks = 'test/guards-real/stalled-holders/grants.release.test.ts'
+const mysql = 'test/guards-real/mysql-page.release.test.ts'
+const postgres = 'test/guards-real/postgres-page.release.test.ts'
+const drill = 'test/drill/scenarios.deadline.release.test.ts'
+const go = 'test/go/guide.release.test.ts'
+const java = 'test/java/guide.release.test.ts'
+const crontab = 'test/docs/jobs.process.test.ts'
+const recipes = 'test/applications/recipes.release.test.ts'
+
+export const programTests: ByPageAndLanguage = {
+  'guides/crontab.md': { crontab },
+  'guides/deploying.md': { js: drill, python: drill, go: drill, java: drill },
+  'guides/fencing.md': {
+    sql: 'test/guards-real/stalled-holders/postgres.process.test.ts',
+    ts: 'test/guards-real/stalled-holders/http.process.test.ts',
+  },
+  'guides/fencing/mongodb.md': { js: 'test/guards-real/mongodb.release.test.ts' },
+  'guides/fencing/multi-locks.md': {
+    js: multiLocks,
+    go: multiLocks,
+    java: multiLocks,
+    sql: multiLocks,
+    python: multiLocks,
+  },
+  'guides/fencing/mysql.md': { sh: mysql, sql: mysql, js: mysql, python: mysql, go: mysql, java: mysql },
+  'guides/fencing/postgresql-node.md': { ts: 'test/guards-real/postgres-recipes.release.test.ts' },
+  'guides/fencing/postgresql.md': { sh: postgres, sql: postgres },
+  'guides/fencing/redis.md': { python: 'test/guards-real/redis-page.release.test.ts' },
+  'guides/fencing/s3.md': { js: 'test/guards-real/s3.release.test.ts' },
+  'guides/go.md': { go },
+  'guides/java.md': { java, kotlin: java },
+  'guides/jobs.md': { go, java },
+  'guides/leader-election.md': { javascript: 'test/docs/cancellation.process.test.ts' },
+  'guides/lock-scope.md': { javascript: 'test/docs/lock-scope.process.test.ts' },
+  'guides/nestjs.md': { ts: recipes },
+  'guides/partitions.md': { go },
+  'guides/python.md': { python: 'clients/python/tests/test_docs.py' },
+  'guides/redis.md': { js: redisLibraries },
+  'guides/serverless.md': { ts: recipes },
+  'guides/testing.md': { python: 'clients/python/tests/test_postgres_guide.py' },
+  'guides/transactions.md': { js: drill, python: drill, go: drill, java: drill, sh: drill, sql: drill },
+  'guides/web-requests.md': {
+    js: 'test/web-requests/express.process.test.ts',
+    sql: 'test/web-requests/express.process.test.ts',
+    python: 'test/web-requests/fastapi.release.test.ts',
+    go: 'test/web-requests/go.release.test.ts',
+    java: 'test/web-requests/spring.release.test.ts',
+  },
+  'operations/backups.md': { sh: 'test/cluster/empty-backup.release.test.ts' },
+  'operations/install/container.md': {
+    sh: 'test/install/debian/image.release.test.ts',
+    dockerfile: 'test/install/debian/image.release.test.ts',
+  },
+  'operations/install/debian.md': { sh: 'test/install/debian/debian.release.test.ts' },
+  'operations/install/helm.md': { sh: 'test/install/kubernetes/helm.release.test.ts' },
+  'operations/install/kubernetes-recovery.md': { sh: 'test/install/kubernetes/helm.release.test.ts' },
+  'operations/install/kubernetes.md': { sh: 'test/install/kubernetes/manifests.release.test.ts' },
+  'operations/production.md': { sh: 'test/install/debian/production.release.test.ts' },
+  'reference/generated-clients.md': { sh: 'test/generators/scenario.ts' },
+  'reference/guards.md': { sql: postgres },
+  'reference/jobs.md': { go },
+  'reference/kubernetes.md': { sh: 'test/install/kubernetes/helm-upgrade.release.test.ts' },
+  'reference/redis-libraries.md': {
+    sh: redisLibraries,
+    js: redisLibraries,
+    python: redisLibraries,
+    php: redisLibraries,
+    ruby: redisLibraries,
+    go: redisJavaAndGo,
+    java: redisJavaAndGo,
+  },
+  'reference/run.md': { crontab },
+}
+
+/** The blocks that no test runs as printed, each with the reason. */
+export const notRun: ByPageAndLanguage = {
+  'guides/installing.md': { dockerfile: 'It is an excerpt, without a base image.' },
+  'guides/jobs.md': { python: 'It is one call, which the recipe for deployments has in a whole program.' },
+  'guides/node-client.md': { javascript: 'It needs a Next.js application.' },
+  'guides/partitions.md': {
+    python: 'It is one call, which the Python guide has in a whole program.',
+    java: 'It is one call, which the Java guide has in a whole method.',
+  },
+  'guides/testing.md': { sql: 'The Python fixture of the same page runs this statement.' },
+  'operations/access-control.md': {
+    sh: 'It needs an installed node. test/cli/access.process.test.ts tests its commands.',
+  },
+  'reference/node-api.md': { ts: 'These are declarations and excerpts, generated from the source.' },
+}
