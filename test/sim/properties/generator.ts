@@ -36,7 +36,7 @@ const acquire: fc.Arbitrary<Step> = fc.record({
   lock,
   at: node,
   waitMs: weighted([6, fc.constant(waitMaxMs)], [1, fc.constant(700)], [1, fc.constant(0)]),
-  holdMs: fc.constantFrom(null, null, 0, 200, 1000),
+  holdMs: fc.constantFrom(null, null, 0, 200, 200, 1000),
 })
 
 const read: fc.Arbitrary<Step> = fc.record({ kind: fc.constant('read'), lock, at: node })
@@ -77,7 +77,7 @@ const independentStep = weighted([6, call], [4, pass], [2, machineFault], [2, li
 const partition: fc.Arbitrary<PartitionStep> = fc.record({
   kind: fc.constant('partition'),
   // A leader in the minority is the case in which the most can go wrong.
-  shape: fc.constantFrom(...shapes, 'leaderInMinority', 'leaderInMinority'),
+  shape: fc.constantFrom(...shapes, 'leaderInMinority', 'leaderInMinority', 'leaderInMajority'),
   firstFollower: index,
   leaderAt: index,
   variant: index,
@@ -98,14 +98,17 @@ const partitionMs = weighted(
   [1, fc.constant(12_000)],
 )
 
+/** A node that fails during a partition often takes the quorum with it, and then no lock passes on. So that is rare. */
+const callOrFault = weighted([30, call], [1, machineFault])
+
 /** Calls at the same instant, which race with each other and with whatever comes next. */
-const burst = listOf(weighted([12, call], [1, machineFault]), 0, 4)
+const burst = listOf(callOrFault, 0, 4)
 
 /** Steps at random times within `ms`. */
 function spreadOver(ms: number): fc.Arbitrary<Step[]> {
   const timed = fc.record({
     offsetMs: fc.nat(ms / 10).map((tens) => 10 * tens),
-    step: weighted([15, call], [1, machineFault]),
+    step: callOrFault,
   })
   return listOf(timed, 1, 3 + Math.min(9, Math.floor(ms / 300))).map((drawn) => {
     const steps: Step[] = []
@@ -121,10 +124,13 @@ function spreadOver(ms: number): fc.Arbitrary<Step[]> {
 /** For a moment after an election, the former leader may still consider itself the leader. Both get calls. */
 const election = concat(burst, fc.constant([{ kind: 'awaitElection', ms: 1100 }]), burst)
 
+/** A holder releases, and others ask for locks, so that a side with a quorum has something to pass on. */
+const rivalry = concat(listOf(clientStep('release'), 0, 2), listOf(acquire, 1, 3))
+
 /** What happens while a partition lasts for about `ms`. */
 function during(ms: number): fc.Arbitrary<Step[]> {
   if (ms < 1000) return concat(burst, spreadOver(ms))
-  return concat(election, spreadOver(ms - 1000), fc.constant([{ kind: 'probeMajority' }]))
+  return concat(election, rivalry, spreadOver(ms - 1000), fc.constant([{ kind: 'probeMajority' }]))
 }
 
 function concat(...parts: fc.Arbitrary<Step[]>[]): fc.Arbitrary<Step[]> {
@@ -166,11 +172,17 @@ const episode = concat(
   healing,
 )
 
+/** Most interludes restart the nodes that they have crashed, so that the next episode has a quorum to lose. */
+const interlude = concat(
+  listOf(independentStep, 1, 12),
+  weighted<Step[]>([3, fc.constant([{ kind: 'restart' }])], [1, fc.constant([])]),
+)
+
 /** An episode, and the independent steps that follow it. */
-const round = concat(episode, weighted([1, fc.constant([])], [1, listOf(independentStep, 1, 12)]))
+const round = concat(episode, weighted([1, fc.constant([])], [1, interlude]))
 
 const drawnSchedules: fc.Arbitrary<Schedule> = fc.record({
-  members: fc.constantFrom(3, 3, 5),
+  members: weighted([3, fc.constant(3)], [2, fc.constant(5)]),
   seed: fc.nat(9999),
   conditions: fc.subarray(Object.keys(conditions) as Condition[], { maxLength: 3 }),
   withSession: fc.subarray([...clientNames]),

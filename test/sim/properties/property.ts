@@ -12,7 +12,7 @@ import type { Schedule } from './schedule.ts'
 
 /** The run of `npm test`, which takes about 20 CPU seconds. */
 export const fixedSeed = 1
-export const defaultRuns = 150
+export const defaultRuns = 120
 
 const progressIntervalMs = 5000
 
