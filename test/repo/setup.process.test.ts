@@ -23,13 +23,12 @@ function createCheckout(t: Test) {
       env: { ...env, ...variables },
       encoding: 'utf8',
     })
-  function startWithLock(code: string): RunningProcess {
-    const program = `await (await import('./scripts/setup-lock.mjs')).acquireSetupLock(); ${code}`
-    const child = spawnForTest(process.execPath, ['--input-type=module', '-e', program], { cwd, env })
+  function start(...args: string[]): RunningProcess {
+    const child = spawnForTest(process.execPath, args, { cwd, env })
     t.teardown(() => child.kill('SIGKILL'))
     return new RunningProcess(child)
   }
-  return { cwd, env, setUp, startWithLock }
+  return { cwd, env, setUp, start }
 }
 
 t.test('development and optional packages are installed although npm is told to omit them', async (t) => {
@@ -73,13 +72,19 @@ t.test('the runner names a program that cannot start, and goes on', async (t) =>
 })
 
 t.test('builds wait for a running build, and run one at a time once it is killed', async (t) => {
-  const { env, startWithLock } = createCheckout(t)
+  const { cwd, env, start } = createCheckout(t)
+  mkdirSync(join(cwd, 'node_modules'))
+  writeFileSync(join(cwd, 'node_modules/.package-lock.json'), '')
+  writeFileSync(join(cwd, 'package-lock.json'), '{ "packages": {} }')
+  const acquire = "await (await import('./scripts/setup-lock.mjs')).acquireSetupLock()"
+  const startWithLock = (code: string) => start('--input-type=module', '-e', `${acquire}; ${code}`)
   const block = (ms: number) => `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${ms})`
   const first = startWithLock(`console.log('building'); ${block(Infinity)}`)
   await first.waitForOutput('building')
   // `mkdirSync` fails if another build is between these calls.
   const build = `const fs = await import('node:fs'); fs.mkdirSync('busy'); ${block(50)}; fs.rmdirSync('busy')`
-  const others = Array.from({ length: 4 }, () => startWithLock(build))
+  const others = Array.from({ length: 3 }, () => startWithLock(build))
+  others.push(start('scripts/setup.mjs', '--no-compile'))
   for (const other of others) await other.waitForError('waiting for another build')
   t.notOk(others.some(({ hasEnded }) => hasEnded))
   first.signal('SIGKILL')

@@ -1,6 +1,15 @@
 // Tests scripts/setup.mjs in a copy of the checkout without its tests, after a killed build and without write access.
 import { spawnSync } from 'node:child_process'
-import { appendFileSync, cpSync, readFileSync, renameSync, rmSync, symlinkSync, truncateSync } from 'node:fs'
+import {
+  appendFileSync,
+  cpSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { root } from '../support/compiled.ts'
@@ -8,7 +17,7 @@ import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 t.setTimeout(900_000)
 
-const container = ['--map-root-user', '--mount', '--pid', '--fork', 'sh', '-c']
+const container = ['--map-root-user', '--mount', '--pid', '--kill-child', 'sh', '-c']
 const skip = spawnSync('unshare', [...container, 'true']).status === 0 ? false : 'it needs Linux namespaces'
 
 const directory = temporaryDirectory(t)
@@ -20,7 +29,7 @@ const env = { PATH: process.env['PATH'], TMPDIR: directory, npm_config_dry_run: 
 symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'))
 
 const run = (program: string, ...args: string[]) =>
-  spawnSync(program, args, { cwd, env, encoding: 'utf8', timeout: 300_000, killSignal: 'SIGKILL' })
+  spawnSync(program, args, { cwd, env, encoding: 'utf8', timeout: 180_000, killSignal: 'SIGKILL' })
 const setUp = () => run('node', 'scripts/setup.mjs')
 const setUpReadOnly = () =>
   run('unshare', ...container, 'mount --bind -o ro . . && cd "$PWD" && node scripts/setup.mjs')
@@ -40,9 +49,14 @@ t.test('a file that a killed build has truncated is written again', async (t) =>
 })
 
 t.test('a build does not wait for a killed one that had the same PID', { skip }, async (t) => {
-  const killed = `import('./scripts/setup-lock.mjs').then((lock) => lock.acquireSetupLock()).then(() => process.kill(process.pid, 9))`
-  t.match(run('unshare', ...container, `node -e "${killed}"; exit`), { status: 137 })
-  t.match(run('unshare', '--kill-child', ...container, 'node scripts/setup.mjs --no-compile; exit'), { status: 0 })
+  const fresh = temporaryDirectory(t)
+  cpSync(join(cwd, 'scripts'), join(fresh, 'scripts'), { recursive: true })
+  function setUpInContainer(npm: string) {
+    writeFileSync(join(fresh, 'npm'), `#!/bin/sh\n${npm}\n`, { mode: 0o755 })
+    return run('unshare', ...container, 'cd "$0"; PATH="$0:$PATH" node scripts/setup.mjs --no-compile; exit', fresh)
+  }
+  t.match(setUpInContainer('kill -KILL $PPID'), { status: 137 })
+  t.match(setUpInContainer('exit 0'), { status: 0 })
 })
 
 t.test('a built checkout can be read-only, also at another path, unless its build is outdated', { skip }, async (t) => {
