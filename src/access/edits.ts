@@ -5,7 +5,7 @@ import { AccessFileError, parseExpiry, scopedPermissions } from './access-file.t
 import type { AccessFile, IdentityEntry, KeyEntry } from './access-file.ts'
 
 /** The fields of an identity that say what it may do. */
-export type Grants = Omit<IdentityEntry, 'keys' | 'subjects'>
+export type PermissionFields = Omit<IdentityEntry, 'keys' | 'subjects'>
 
 export interface Credentials {
   readonly keys: readonly { readonly identity: string; readonly id: string }[]
@@ -16,7 +16,7 @@ export function identityIn({ identities }: AccessFile, name: string): IdentityEn
   return Object.hasOwn(identities, name) ? identities[name] : undefined
 }
 
-export function hasPermission(entry: Grants): boolean {
+export function hasPermission(entry: PermissionFields): boolean {
   return entry.administer === true || scopedPermissions.some((permission) => (entry[permission] ?? []).length > 0)
 }
 
@@ -35,12 +35,13 @@ export function withFields(file: AccessFile, name: string, fields: IdentityEntry
   return { ...file, identities: { ...file.identities, [name]: entry } }
 }
 
-/** Adds a key. The scopes in `grants` are added to those that the identity has. */
-export function withKey(file: AccessFile, name: string, key: KeyEntry, grants: Grants = {}): AccessFile {
+/** Adds a key. The scopes in `permissions` are added to those that the identity has. */
+export function withKey(file: AccessFile, name: string, key: KeyEntry, permissions: PermissionFields = {}): AccessFile {
   const before = identityIn(file, name) ?? {}
-  const fields = { ...grants, keys: [...(before.keys ?? []), key] }
+  const fields = { ...permissions, keys: [...(before.keys ?? []), key] }
   for (const permission of scopedPermissions)
-    if (grants[permission]) fields[permission] = [...new Set([...(before[permission] ?? []), ...grants[permission]])]
+    if (permissions[permission])
+      fields[permission] = [...new Set([...(before[permission] ?? []), ...permissions[permission]])]
   return withFields(file, name, fields)
 }
 

@@ -2,8 +2,8 @@
 // each become one transaction of the service, which takes effect completely or not at all.
 import { isUtf8 } from 'node:buffer'
 import { ProblemError } from '../service/core/rejections.ts'
-import { keyLimits, tooLate } from '../service/key-transaction.ts'
-import type { CommandWindow, Keys, TransactionResult, WatchedKey } from '../service/key-transaction.ts'
+import { keyLimits, tooLate } from '../service/redis-key-transaction.ts'
+import type { CommandWindow, Keys, TransactionResult, WatchedKey } from '../service/redis-key-transaction.ts'
 import type { Service } from '../service/service.ts'
 import { commands, find, integer, unknownCommand, unknownSubcommand, wrongArity } from './commands/command.ts'
 import type { Command } from './commands/command.ts'

@@ -32,8 +32,8 @@ import type { Input, Responder, Result } from './core/responder.ts'
 import { timelessLoop, TimeSlice } from './core/time-slice.ts'
 import type { EventLoop } from './core/time-slice.ts'
 import { validate } from './core/validation.ts'
-import { KeyQueues } from './key-queues.ts'
-import { KeyTransaction } from './key-transaction.ts'
+import { KeyQueues } from './redis-key-queues.ts'
+import { KeyTransaction } from './redis-key-transaction.ts'
 import type {
   CommandWindow,
   KeyContext,
@@ -41,7 +41,7 @@ import type {
   TransactionOptions,
   TransactionResult,
   WatchResult,
-} from './key-transaction.ts'
+} from './redis-key-transaction.ts'
 import { LimitMonitor } from './limits/limit-monitor.ts'
 import type { LimitSources } from './limits/limit-table.ts'
 import * as operations from './operations/index.ts'

@@ -2,7 +2,7 @@
 import { noCredential } from '../../src/access/access.ts'
 import { assert } from '../../src/base/assert.ts'
 import type { ServedNode } from '../../src/node/node-interface.ts'
-import type { TransactionResult } from '../../src/service/key-transaction.ts'
+import type { TransactionResult } from '../../src/service/redis-key-transaction.ts'
 import { Service } from '../../src/service/service.ts'
 import { createLog } from '../../src/telemetry/log.ts'
 

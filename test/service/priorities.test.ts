@@ -2,9 +2,9 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { identityOf } from '../../src/node/commands/submission.ts'
-import type { CommandWindow, Keys } from '../../src/service/key-transaction.ts'
+import type { CommandWindow, Keys } from '../../src/service/redis-key-transaction.ts'
 import * as operations from '../../src/service/operations/index.ts'
-import { acquire, release, startKeyCluster, valueOf } from './key-cluster.ts'
+import { acquire, release, startKeyCluster, valueOf } from './redis-key-cluster.ts'
 
 const window: CommandWindow = {
   timeLeftMs: () => 1000,

@@ -5,7 +5,7 @@ import type { Command } from 'commander'
 import { checkAccessFile, parseAccessFile, scopedPermissions } from '../../access/access-file.ts'
 import { credentialName } from '../../access/access-keys.ts'
 import { withoutKeys } from '../../access/edits.ts'
-import type { Grants } from '../../access/edits.ts'
+import type { PermissionFields } from '../../access/edits.ts'
 import { descriptionOf, isCount, isHoldfastError, isRecord, isString } from '../../client/internal.ts'
 import { listOf, orAbsent, orNull, shapeOf } from '../../client/internal.ts'
 import type { Checked } from '../../client/internal.ts'
@@ -24,7 +24,7 @@ import { printable } from '../output/table.ts'
 type Subcommand = (usage: string, about: string, ...examples: string[]) => Command
 type Subjects = Readonly<Record<string, readonly string[]>>
 type SetFlags = ConnectionFlags &
-  Pick<Grants, 'administer' | 'limit'> &
+  Pick<PermissionFields, 'administer' | 'limit'> &
   Partial<Record<(typeof scopedPermissions)[number], readonly string[] | false>> & { readonly subject?: Subjects }
 type ApplyFlags = ConnectionFlags & { readonly revision?: number; readonly prune?: true; readonly dryRun?: true }
 
@@ -68,7 +68,7 @@ function addChanges(subcommand: Subcommand): void {
     "add billing --hold billing/ --expires 90d --note 'invoice workers' > billing.key",
   )
   withKeyFlags(withGrantFlags(add)).action(
-    clusterAction((cluster, name: string, flags: ConnectionFlags & KeyFlags & Grants) => {
+    clusterAction((cluster, name: string, flags: ConnectionFlags & KeyFlags & PermissionFields) => {
       const { read, hold, operate, administer, limit, expires, note } = flags
       return createKey(cluster, `${pathOf(name)}/keys`, { read, hold, operate, administer, limit, expires, note })
     }),

@@ -14,7 +14,7 @@ import {
   withKey,
   withoutCredentials,
 } from '../../access/edits.ts'
-import type { Credentials, Grants } from '../../access/edits.ts'
+import type { Credentials, PermissionFields } from '../../access/edits.ts'
 import { policyWarnings } from '../../access/policy-warnings.ts'
 import { emergency } from '../../access/policy.ts'
 import { pathMistake, pathWarning } from '../../base/typed-path.ts'
@@ -75,17 +75,20 @@ export function addKey(program: Command): void {
     .action(addEmergencyKey)
 }
 
-function add(name: string, { file, json, expires, note, ...grants }: FileFlags & KeyFlags & Grants): void {
+function add(
+  name: string,
+  { file, json, expires, note, ...permissions }: FileFlags & KeyFlags & PermissionFields,
+): void {
   const { key, id, sha256 } = createKey()
   const added = { id, sha256, created: new Date().toISOString(), ...(expires && { expires }), ...(note && { note }) }
   const fileWarning = pathWarning(file)
   const { before, after } = change(file, { mayBeNew: true }, (current) => {
-    if (identityIn(current, name) === undefined && !hasPermission(grants))
+    if (identityIn(current, name) === undefined && !hasPermission(permissions))
       throw new Failure(
         'usage',
         `this identity is not in ${file} yet and needs a permission. Add --read, --hold, --operate or --administer`,
       )
-    return withKey(current, name, added, grants)
+    return withKey(current, name, added, permissions)
   })
   const output = new Output({ json })
   output.result({ identity: name, id, key }, () => [key])

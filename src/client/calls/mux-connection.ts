@@ -10,7 +10,7 @@ import { elapsedMs } from '../shared/clock.ts'
 import type { Instant, Time, Timer } from '../shared/clock.ts'
 import { clusterIdIn, ExchangeError, needsOtherNode } from './exchange.ts'
 import type { ExchangeResponse, ExchangeFailure, ExchangeRequest } from './exchange.ts'
-import { Heartbeat } from './heartbeat.ts'
+import { ConnectionMonitor } from './connection-monitor.ts'
 import { isCount, isRecord, isString, listOf, shapeOf } from './shapes.ts'
 import type { Checked } from './shapes.ts'
 
@@ -69,7 +69,7 @@ export class MuxConnection {
   hasLateCalls = false
   readonly #time: Time
   readonly #events: ConnectionEvents
-  readonly #heartbeat: Heartbeat
+  readonly #monitor: ConnectionMonitor
   readonly #reader = new LineReader(lineBytesMax)
   readonly #pending = new TransientMap<number, PendingCall>()
   /** Null until the HTTP upgrade has completed. Calls are queued until the connection is open. */
@@ -93,7 +93,7 @@ export class MuxConnection {
   constructor(time: Time, events: ConnectionEvents) {
     this.#time = time
     this.#events = events
-    this.#heartbeat = new Heartbeat(time, { ping: () => this.#ping(), fail: (why) => this.failLongPolls(why) })
+    this.#monitor = new ConnectionMonitor(time, { ping: () => this.#ping(), fail: (why) => this.failLongPolls(why) })
   }
 
   get isOpen(): boolean {
@@ -222,7 +222,7 @@ export class MuxConnection {
   }
 
   #writeCall(id: number, request: ExchangeRequest): void {
-    if (request.asShortPoll !== undefined) this.#heartbeat.start()
+    if (request.asShortPoll !== undefined) this.#monitor.start()
     this.#write(lineOf(id, request))
   }
 
@@ -280,8 +280,8 @@ export class MuxConnection {
   }
 
   #recordResponse({ isPing, isServed }: { isPing: boolean; isServed: boolean }): void {
-    if (!isServed) return isPing ? this.#heartbeat.recordUnready() : this.#events.stalled()
-    this.#heartbeat.recordSuccess()
+    if (!isServed) return isPing ? this.#monitor.recordUnready() : this.#events.stalled()
+    this.#monitor.recordSuccess()
     if (isPing) return
     this.#successes++
     this.#events.served()
@@ -315,7 +315,7 @@ export class MuxConnection {
     call.request.signal?.removeEventListener('abort', call.onAbort)
     if (this.#pending.size > 0) return call
     this.#setKeepsProcessAlive(false)
-    this.#heartbeat.stop()
+    this.#monitor.stop()
     if (this.#isRetired) this.#socket?.destroy()
     else if (this.#isDraining) this.retire()
     return call

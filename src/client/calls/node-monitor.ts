@@ -5,7 +5,7 @@
 // for the election of a new leader. The probe interval grows while the calls wait.
 //
 // The client has three failure detectors, and each is the fastest for some fault. These probes compare endpoints,
-// heartbeat.ts checks the connection on which a call waits, and `leaderMaxMs` in call.ts cuts an attempt at the leader
+// connection-monitor.ts checks the connection on which a call waits, and `leaderMaxMs` in call.ts cuts an attempt at the leader
 // short. The table has the median seconds until the grant over nine seeds, with real nodes and transports in virtual time.
 //
 //   fault and call                  all three  no probes  no heartbeat  no leader timeout

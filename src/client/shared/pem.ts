@@ -2,8 +2,8 @@
 // that OpenSSL needs. By itself, OpenSSL silently skips what it cannot read. No error contains any of the text.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
-import { invalidSource } from './reloading.ts'
-import type { ParseContext, Source, Sources } from './reloading.ts'
+import { invalidSource } from './credential-files.ts'
+import type { ParseContext, Source, Sources } from './credential-files.ts'
 
 export interface ClientCertificate {
   /** The certificate, followed by its intermediate CAs. */

@@ -2,7 +2,7 @@
 // and the threads that need these files also stop work at its deadline. A request therefore waits only briefly for a
 // read. One read runs at a time, so that a hung one occupies a single thread of Node's pool.
 import { clearInterval, clearTimeout, monotonicMs, setInterval, setTimeout } from '../../base/real-timers.ts'
-import type { Reloading } from './reloading.ts'
+import type { Reloading } from './credential-files.ts'
 
 /** How long requests wait for a read before they use the last good value. */
 const waitMaxMs = 500

@@ -94,11 +94,11 @@ export const addKey = operation({
   responses: { ok: api.NewKey },
   errors,
   run: (call, done) => {
-    const { expires: _, note: __, ...grants } = call.body
+    const { expires: _, note: __, ...permissions } = call.body
     const { identity } = call.params
     createKeyFor(call, done, (current, key) => {
-      requirePermission(current, identity, grants)
-      return edits.withKey(current, identity, key, grants)
+      requirePermission(current, identity, permissions)
+      return edits.withKey(current, identity, key, permissions)
     })
   },
 })
@@ -217,8 +217,8 @@ function endCredentials(call: Call<unknown, unknown, { target: string }>, how: '
 }
 
 /** A mistyped name must not create an identity. */
-function requirePermission(current: AccessFile, name: string, grants: edits.Grants): void {
-  if (edits.identityIn(current, name) === undefined && !edits.hasPermission(grants))
+function requirePermission(current: AccessFile, name: string, permissions: edits.PermissionFields): void {
+  if (edits.identityIn(current, name) === undefined && !edits.hasPermission(permissions))
     throw new AccessFileError(`${name} is a new identity, and needs a permission: read, hold, operate or administer`)
 }
 

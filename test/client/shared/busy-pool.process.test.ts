@@ -5,7 +5,7 @@ import { compiled } from '../../support/compiled.ts'
 
 const program = `
   import { open, openSync, rmSync, writeFileSync } from 'node:fs'
-  const { fileSource, Reloading } = await import(${JSON.stringify(compiled('src/client/shared/reloading.js'))})
+  const { fileSource, Reloading } = await import(${JSON.stringify(compiled('src/client/shared/credential-files.js'))})
   const key = new Reloading([fileSource('keyFile', 'key')], ([{ text }]) => text, { warn: console.log })
   let threads = 0
   process.on('worker', () => threads++)

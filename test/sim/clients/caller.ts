@@ -3,7 +3,12 @@
 // than that response, and a read must not be earlier.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
-import type { Keys, TransactionOptions, TransactionResult, WatchedKey } from '../../../src/service/key-transaction.ts'
+import type {
+  Keys,
+  TransactionOptions,
+  TransactionResult,
+  WatchedKey,
+} from '../../../src/service/redis-key-transaction.ts'
 import { isDecided, operations, tagOf } from '../machines/api.ts'
 import type { ApiRequest, ApiResponse, OperationName } from '../machines/api.ts'
 import type { Exchange, Frontend, KeyRequest, Received, TransactionReply } from '../machines/frontend.ts'
@@ -17,7 +22,7 @@ import type { RequestName } from '../checks/guarantees.ts'
 import type { LockChecks } from '../checks/lock-checks.ts'
 import type { ClientBehavior } from '../scenario/parameters.ts'
 import type { IntruderDeps } from './intruder.ts'
-import type { CommandWindow } from '../../../src/service/key-transaction.ts'
+import type { CommandWindow } from '../../../src/service/redis-key-transaction.ts'
 
 /** State that all clients of a simulation share. */
 export interface SharedClientState {

@@ -15,7 +15,7 @@ import type {
   TransactionOptions,
   TransactionResult,
   WatchedKey,
-} from '../../../src/service/key-transaction.ts'
+} from '../../../src/service/redis-key-transaction.ts'
 import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 import { classify, isDecided, isLinearizable, isReadError, operations, tagOf } from './api.ts'

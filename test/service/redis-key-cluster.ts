@@ -7,7 +7,12 @@ import type { UnstampedCommand } from '../../src/node/commands/submission.ts'
 import { defaultRaftOptions } from '../../src/raft/options.ts'
 import type { Caller } from '../../src/service/auth/authorizer.ts'
 import { ProblemError } from '../../src/service/core/rejections.ts'
-import type { Keys, TransactionOptions, TransactionResult, WatchResult } from '../../src/service/key-transaction.ts'
+import type {
+  Keys,
+  TransactionOptions,
+  TransactionResult,
+  WatchResult,
+} from '../../src/service/redis-key-transaction.ts'
 import type { Operation } from '../../src/service/operations/operation.ts'
 import { Service } from '../../src/service/service.ts'
 import type { ServiceOptions } from '../../src/service/service.ts'

@@ -29,19 +29,19 @@ import {
   mayTouch,
   priorityOfSteps,
   readDenial,
-} from './auth/key-permissions.ts'
-import type { KeyDenial } from './auth/key-permissions.ts'
+} from './auth/redis-key-permissions.ts'
+import type { KeyDenial } from './auth/redis-key-permissions.ts'
 import type { CallPool } from './auth/quotas.ts'
 import { noLeader } from './core/node-status.ts'
 import { ProblemError } from './core/rejections.ts'
-import { checkChanges, KeyDraft } from './key-draft.ts'
-import { noKeys } from './key-queues.ts'
-import type { IdentityQueues, KeyQueues, Writer } from './key-queues.ts'
+import { checkChanges, KeyDraft } from './redis-key-draft.ts'
+import { noKeys } from './redis-key-queues.ts'
+import type { IdentityQueues, KeyQueues, Writer } from './redis-key-queues.ts'
 import type { Backend } from './operations/operation.ts'
 import { nothingDone, notOwner, problemOf } from './operations/results.ts'
 
-export { keyLimits } from './key-draft.ts'
-export type { Keys } from './key-draft.ts'
+export { keyLimits } from './redis-key-draft.ts'
+export type { Keys } from './redis-key-draft.ts'
 export type { KeyWrite }
 
 /** The state of a key when it was watched. */

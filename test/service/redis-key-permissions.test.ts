@@ -2,10 +2,10 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { callsOpenMax } from '../../src/node/calls/calls.ts'
-import type { Keys } from '../../src/service/key-transaction.ts'
+import type { Keys } from '../../src/service/redis-key-transaction.ts'
 import { noCredential } from '../../src/access/access.ts'
 import { acquireLock, releaseLock } from '../../src/service/operations/locks.ts'
-import { acquire, release, startKeyCluster, valueOf } from './key-cluster.ts'
+import { acquire, release, startKeyCluster, valueOf } from './redis-key-cluster.ts'
 
 const anonymous = { credential: noCredential, address: null }
 
