@@ -101,7 +101,7 @@ function kindOf({ before, after }: { readonly before: object | null; readonly af
   return before === null ? 'added' : after === null ? 'deleted' : 'changed'
 }
 
-export function issuerIn({ issuers = {} }: AccessFile, alias: string): IssuerEntry | null {
+function issuerIn({ issuers = {} }: AccessFile, alias: string): IssuerEntry | null {
   return Object.hasOwn(issuers, alias) ? (issuers[alias] ?? null) : null
 }
 

@@ -40,7 +40,7 @@ export const CallerView = Type.Object({
   usage: Type.Array(Usage, { description: 'the resources that the identity uses' }),
 })
 
-export const NodeAccess = Type.Object({
+const NodeAccess = Type.Object({
   mode,
   digest: orNull(Type.String({ description: 'digest of the identities in use; equal on nodes that have the same' })),
 })

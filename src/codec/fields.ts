@@ -113,7 +113,7 @@ const internedIds = new Map<string, NodeId>()
 const hexDigits = 32
 
 /** IDs are validated here because they get stored on disk, where a malformed one would later look like damage. */
-export function takeNodeId(reader: Reader): NodeId {
+function takeNodeId(reader: Reader): NodeId {
   const text = reader.text(nodeIdMax)
   const interned = internedIds.get(text)
   if (interned !== undefined) return interned
@@ -127,7 +127,7 @@ export function takeDiskId(reader: Reader): DiskId {
   return asDiskId(takeHex(reader))
 }
 
-export function takeClusterId(reader: Reader): ClusterId {
+function takeClusterId(reader: Reader): ClusterId {
   return asClusterId(takeHex(reader))
 }
 

@@ -25,7 +25,7 @@ export interface HighestTokens {
   admit(fence: Fence): Promise<Verdict>
 }
 
-export const resourceBytesMax = 1024
+const resourceBytesMax = 1024
 
 /** Throws `invalid_token` or `invalid_option`. */
 export function checkFence(fence: Fence): void {

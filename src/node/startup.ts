@@ -163,7 +163,7 @@ export function createRaftState(
  * Starts without a checkpoint. A log that begins at the first entry needs none. Otherwise the compacted entries are
  * lost, including the membership, so the node recognizes no voter but itself and does not lead until it has a snapshot.
  */
-export function withoutState({ newLock, initialMembers, self, diskId }: StartupDeps, log: RaftLog): LoadedReplica {
+function withoutState({ newLock, initialMembers, self, diskId }: StartupDeps, log: RaftLog): LoadedReplica {
   const hasState = log.start.index === 0
   const configuration = hasState ? initialMembers : initialConfiguration([{ id: self, diskId }])
   const { index: applied } = log.start

@@ -14,7 +14,7 @@ import { appendOwn } from './propose.ts'
 import type { RaftState } from './state.ts'
 
 /** Every commit waits for a majority, so more members only slow a cluster down. */
-export const membersMax = 9
+const membersMax = 9
 
 /** Appends the membership change, or rejects it with a reason. */
 export function changeMembers(state: RaftState, { change, addresses }: ChangeMembers, effects: Effect[]): void {

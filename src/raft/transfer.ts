@@ -13,7 +13,7 @@ import { stepDown } from './roles.ts'
 import type { Leader, RaftState } from './state.ts'
 
 /** A leader offers leadership when its write has been in flight this long, and repeats the offer at this interval. */
-export const offerAfterMs = 3000
+const offerAfterMs = 3000
 
 /** Begins a transfer to `to`, or to the best successor. */
 export function transferLeadership(state: RaftState, to: NodeId | null, effects: Effect[]): void {

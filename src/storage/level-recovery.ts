@@ -84,7 +84,7 @@ const pieceBytes = 1024 * 1024
  * Through a mapping, a bad sector raises SIGBUS and would kill the process without a message at every start. With this
  * check, the next start reports the cause.
  */
-export async function checkTablesReadable(directory: string): Promise<void> {
+async function checkTablesReadable(directory: string): Promise<void> {
   const piece = Buffer.allocUnsafe(pieceBytes)
   for (const name of await readdir(directory)) {
     if (!/\.(ldb|sst)$/.test(name)) continue

@@ -143,7 +143,7 @@ export function seal(value: Buffer, version = formatVersion): Buffer {
 }
 
 /** Throws unless `value` is long enough, intact and of a version that we read. */
-export function unseal(where: string, what: string, value: Buffer, bytesMin: number): void {
+function unseal(where: string, what: string, value: Buffer, bytesMin: number): void {
   if (value.length < recordHeaderBytes) throw damaged(where, `${what} is truncated to ${value.length} bytes`)
   if (value.readUInt32BE(0) !== crc32(value.subarray(crcBytes))) throw damaged(where, `${what} has a wrong checksum`)
   const found = value[crcBytes]

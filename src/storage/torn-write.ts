@@ -73,7 +73,7 @@ export function isMissingFile(error: unknown): boolean {
  * Returns the offset of the first broken fragment if it turns into zeros at a sector boundary and only zeros follow.
  * Otherwise returns null.
  */
-export function tornWriteOffset(log: Buffer): number | null {
+function tornWriteOffset(log: Buffer): number | null {
   let end = log.length
   while (end > 0 && log[end - 1] === 0) end--
   const zerosFrom = Math.ceil(end / sectorBytes) * sectorBytes
@@ -120,7 +120,7 @@ const table = Uint32Array.from({ length: 256 }, (_, byte) => {
   return rest
 })
 
-export function crc32c(bytes: Uint8Array): number {
+function crc32c(bytes: Uint8Array): number {
   let sum = 0xffffffff
   for (const byte of bytes) sum = (sum >>> 8) ^ (table[(sum ^ byte) & 0xff] ?? 0)
   return ~sum >>> 0

@@ -163,7 +163,7 @@ async function ls(cluster: Cluster, prefix: string, flags: LsFlags): Promise<voi
 /**
  * Groups lock names that differ only in surrounding whitespace or Unicode normalization, as names read from files may.
  */
-export function lookalikes(names: readonly string[]): readonly (readonly string[])[] {
+function lookalikes(names: readonly string[]): readonly (readonly string[])[] {
   const alike = new Map<string, string[]>()
   for (const name of names) {
     const seen = name.normalize('NFKC').trim()

@@ -100,7 +100,7 @@ export function addRun(program: Command): void {
   })
 }
 
-export function waitOption(byDefault: string): Option {
+function waitOption(byDefault: string): Option {
   return new Option('--wait <duration>', 'how long to wait for the lock; 0 tries once, `forever` waits indefinitely')
     .default(durationOrForever(byDefault), byDefault)
     .argParser(durationOrForever)

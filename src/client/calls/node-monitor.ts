@@ -154,7 +154,7 @@ export type ProbeResult = Readiness | 'worse'
  * Checks a node's `/readyz`. Latency also depends on the network and on this process, so a node that is slow or unready
  * is compared with other nodes instead of being judged by a timeout alone.
  */
-export class Probe {
+class Probe {
   readonly #environment: Platform
   readonly #stopper = new Stopper()
 

@@ -47,7 +47,7 @@ export const isHolder: Check<Holder> = shapeOf({
   ...attempt,
   ...revocation,
 })
-export const areHolders = listOf(isHolder)
+const areHolders = listOf(isHolder)
 
 export const isPause: Check<Pause> = acceptingApiType<Static<typeof api.Pause>>()(
   shapeOf({
@@ -227,7 +227,7 @@ const isRunFailure = shapeOf({
   cause: orNull(isString),
   counted: isBoolean,
 })
-export const isRun: Check<RunInfo> = shapeOf({
+const isRun: Check<RunInfo> = shapeOf({
   name: isString,
   state: enumOf<RunState>(),
   attempt: isCount,

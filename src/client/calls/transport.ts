@@ -51,7 +51,7 @@ const probeGraceMs = 50
 const probePath = '/v1/access'
 
 /** Sends exchanges to one endpoint, over the multiplexed connection or plain HTTP. */
-export class Transport {
+class Transport {
   readonly #address: Address
   readonly #time: Time
   readonly #onHint: (hint: RenewalHint) => void
@@ -312,7 +312,7 @@ function isMultiplexed({ method, path }: ExchangeRequest): boolean {
 }
 
 /** The failure for an address that is not trusted with the key. The call continues at another endpoint. */
-export function keyWithheld(): ExchangeError {
+function keyWithheld(): ExchangeError {
   const message = 'skipped, because the key is sent only to configured endpoints and to https:// addresses'
   return new ExchangeError('refused', message, { mayBeDone: false })
 }

@@ -210,7 +210,7 @@ const timeoutMaxMs = 10_000
 const overdueShare = 0.9
 
 /** Starts a renewal of one lock, or of all sessions that are due now or soon. */
-export function renew(state: RenewalState, first: TrackedLease, now: Instant): Action {
+function renew(state: RenewalState, first: TrackedLease, now: Instant): Action {
   const leases = first.what.kind === 'lock' ? [first] : sessionsDueSoon(state, first, now)
   const endpoint = endpointFor(state, first, now)
   const number = ++state.lastRenewal
@@ -274,11 +274,7 @@ function callFor(leases: readonly TrackedLease[], { what }: TrackedLease): { pat
 }
 
 /** Applies the result of a renewal: each of its leases is renewed, revoked, ended, or due again. */
-export function applyResult(
-  state: RenewalState,
-  event: Extract<RenewalEvent, { renewal: number }>,
-  now: Instant,
-): void {
+function applyResult(state: RenewalState, event: Extract<RenewalEvent, { renewal: number }>, now: Instant): void {
   const renewal = state.renewals.get(event.renewal)
   if (renewal === undefined) return
   endRenewal(state, event.renewal, renewal)
@@ -381,10 +377,7 @@ export type RenewalOutcome =
   | ReportedEnd
   | { readonly kind: 'unusable'; readonly why: string }
 
-export function readLockResponse(
-  response: ResponseBody,
-  { token }: Extract<LeaseName, { kind: 'lock' }>,
-): RenewalOutcome {
+function readLockResponse(response: ResponseBody, { token }: Extract<LeaseName, { kind: 'lock' }>): RenewalOutcome {
   const { status, body } = response
   if (status === 200 && isGrantRenewed(body) && body.token === token)
     return { kind: 'renewed', validForMs: body.validForMs, requests: null, lost: 0 }
@@ -396,7 +389,7 @@ export function readLockResponse(
 }
 
 /** Parses the response to a batch renewal, and returns a function that looks up the result of each session. */
-export function readSessionsResponse(response: ResponseBody): (session: string) => RenewalOutcome {
+function readSessionsResponse(response: ResponseBody): (session: string) => RenewalOutcome {
   const { status, body } = response
   if (status !== 200 || !areSessionsRenewed(body)) return () => unusable(response)
   const renewed = new Map(body.renewed.filter(isSessionRenewed).map((each) => [each.session, each]))
@@ -422,12 +415,7 @@ function unusable(response: ResponseBody): RenewalOutcome {
 const keptMs = 60_000
 
 /** Records the `taken` list of a session renewal. Must be called before that renewal extends the session. */
-export function noteTaken(
-  state: RenewalState,
-  session: TrackedLease,
-  grants: readonly TakenGrant[],
-  now: Instant,
-): void {
+function noteTaken(state: RenewalState, session: TrackedLease, grants: readonly TakenGrant[], now: Instant): void {
   const { taken } = state
   for (const [token, { valid }] of taken) if (leftMs(valid, now) < -keptMs) taken.delete(token)
   for (const grant of grants) taken.set(grant.token, { grant, valid: taken.get(grant.token)?.valid ?? session.valid })
@@ -438,7 +426,7 @@ export function noteTaken(
  * only to enforce a deadline of its own, or because its loss must end the process even if the user's thread is blocked.
  * The user's thread applies the same list to its lock objects (locks/taken-locks.ts).
  */
-export function applyTaken(state: RenewalState, lease: TrackedLease, now: Instant): void {
+function applyTaken(state: RenewalState, lease: TrackedLease, now: Instant): void {
   const taken = lease.what.kind === 'lock' ? state.taken.get(lease.what.token) : undefined
   if (taken === undefined || lease.stage === 'lost') return
   const { endedBy, reason } = taken.grant

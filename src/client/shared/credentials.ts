@@ -37,7 +37,7 @@ export interface CredentialSources {
   readonly warning?: string
 }
 
-export const noCredentials: CredentialSources = {
+const noCredentials: CredentialSources = {
   endpoints: [],
   key: null,
   authorities: null,

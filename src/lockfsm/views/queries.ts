@@ -206,7 +206,7 @@ export interface TokenView {
   readonly holders: readonly HolderDetails[]
 }
 
-export function summaryOf(state: LockState, lock: Lock): LockSummary {
+function summaryOf(state: LockState, lock: Lock): LockSummary {
   const since = Math.min(
     lock.queue.at(0)?.since ?? Infinity,
     multiLockWaitsFor(state, lock)[0]?.request.since ?? Infinity,

@@ -400,7 +400,7 @@ const noBytes = new Uint8Array(0)
 const noBatches: readonly number[] = []
 
 /** The state of one command in the outbox, from its submission to its result. */
-export class OutboxCommand implements CommandHandle, Flight {
+class OutboxCommand implements CommandHandle, Flight {
   readonly submission: Submission
   readonly cost: number
   readonly priority: Priority

@@ -224,7 +224,7 @@ function withNow(input: WithoutNow<Input>, now: number): Input {
 type WithoutNow<T> = T extends unknown ? Omit<T, 'now'> : never
 
 /** Measures the time from the leader's proposal of an entry to its commit. */
-export class CommitLatency {
+class CommitLatency {
   readonly latency = new LatencyBuckets()
   /** Proposed entries that are not yet committed, oldest first. */
   readonly #uncommitted: { readonly index: Index; readonly at: number }[] = []

@@ -222,7 +222,7 @@ export interface Topic<Member> {
  * Indexes listeners by lock name or prefix. Listeners with the same selection form a topic. An event costs one lookup
  * for its lock name and one per distinct prefix length, regardless of the number of topics.
  */
-export class Topics<Member> {
+class Topics<Member> {
   /** Keyed by prefix length (`Infinity` for exact names), then by prefix. */
   readonly #byLength = new Map<number, Map<string, Topic<Member>>>()
 

@@ -173,7 +173,7 @@ export interface Slot extends RawEvent, Timestamp {
 
 const noLock = asLockName('')
 
-export function createSlot(): Slot {
+function createSlot(): Slot {
   return {
     index: 0,
     number: 0,
@@ -197,7 +197,7 @@ export function createSlot(): Slot {
 }
 
 /** Copies an event into a slot, except for the owner, which the history interns. */
-export function fillSlot(
+function fillSlot(
   slot: Slot,
   facts: Readonly<RawEvent>,
   index: number,
@@ -224,7 +224,7 @@ export function fillSlot(
 }
 
 /** Drops the slot's references to values that may be large. */
-export function clearSlot(slot: Slot): void {
+function clearSlot(slot: Slot): void {
   slot.lock = noLock
   slot.owner = null
   slot.options = defaultStoredOptions

@@ -46,7 +46,7 @@ export function liveHeapBytes(): number {
 const connectionBytes = { heap: 8 * 1024, plain: 16 * 1024, encrypted: 48 * 1024 }
 
 /** Connections get a third of the machine's memory and a quarter of the heap, which the lock table leaves free. */
-export function connectionsFor(sizes: { heapBytes: number; machineBytes: number }, usesTls: boolean): number {
+function connectionsFor(sizes: { heapBytes: number; machineBytes: number }, usesTls: boolean): number {
   const byMachine = sizes.machineBytes / 3 / (usesTls ? connectionBytes.encrypted : connectionBytes.plain)
   return Math.floor(Math.min(byMachine, sizes.heapBytes / 4 / connectionBytes.heap))
 }

@@ -17,7 +17,7 @@ import type { StateRecord } from '../../lockfsm/state/record-types.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 
 /** The default TTL of the API, which a lease that is missing from the backup most likely has. */
-export const quarantineMinMs = 30_000
+const quarantineMinMs = 30_000
 
 /** The most keys that are named to the operator. */
 const keysListedMax = 20

@@ -124,7 +124,7 @@ interface CatchUpRound {
  * an election timeout and a round trip later whether the learner has reached it. A learner that passes consecutive
  * rounds without losing contact will not delay commits. One that keeps disconnecting is never promoted (B96).
  */
-export class LearnerPromotion {
+class LearnerPromotion {
   /** Keyed by the learner's Progress object, so that the rounds restart with each new term or disk. */
   readonly #rounds = new WeakMap<Progress, CatchUpRound>()
   /** Each learner's latest `contactAt`, and when the leader first saw it. */
