@@ -43,7 +43,7 @@ type State =
 export class Lifecycle {
   #state: State = { kind: 'starting', parts: null }
   /** Both databases can report the same deletion, and only the first report counts. */
-  #pendingExit: Promise<never> | null = null
+  #hasSeenDeletion = false
 
   /** Takes over the signals and the uncaught errors of this process. */
   installHandlers(): void {
@@ -83,7 +83,9 @@ export class Lifecycle {
 
   /** Exits soon, because files of a database were deleted. */
   onDeletion(config: Config, log: Log, deletion: Deletion): void {
-    this.#pendingExit ??= this.#exitAfterSignals(config, log, deletion)
+    if (this.#hasSeenDeletion) return
+    this.#hasSeenDeletion = true
+    void this.#exitAfterSignals(config, log, deletion)
   }
 
   /**
