@@ -1,7 +1,7 @@
 // `holdfast forget-jobs`: deletes the finished jobs with a prefix, which the cluster never does by itself.
 //
 // The cluster has no conditional deletion. So each job is read again just before it is deleted, and its runs are deleted
-// by name, which cannot affect a run that began since. docs/guides/jobs.md describes the race that remains.
+// by name, which cannot affect a run that began since. docs/reference/jobs.md describes the race that remains.
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { isDateOrTime } from '../../base/run-names.ts'

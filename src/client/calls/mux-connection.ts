@@ -1,5 +1,5 @@
 // The client side of a multiplexed connection. Each request and each response is one line of JSON, and responses may
-// arrive in any order (docs/guides/writing-a-client.md). Failures are reported as for a plain HTTP
+// arrive in any order (docs/reference/client-protocol.md). Failures are reported as for a plain HTTP
 // exchange. The connection also tells its transport whether the node still responds.
 import type { Duplex } from 'node:stream'
 import { Socket } from 'node:net'

@@ -2,7 +2,7 @@
 
 Each handshake makes a busy node slower, so the limit is low. Over a slow network, a low limit would cost a thousand
 reconnecting waiters their queue positions. The limit therefore grows as long as more handshakes take no longer.
-`docs/guides/writing-a-client.md` states the rule for all clients.
+`docs/reference/client-protocol.md` states the rule for all clients.
 
 A handshake costs as much CPU time as several calls, and in a busy process even the fastest one
 is slow. While freed connections keep the queue moving, only the network's round trip justifies more than one at a time.

@@ -2,8 +2,8 @@ package holdfast;
 
 /**
  * Code that runs under a lock. The client interrupts its thread when it must stop, and renews the
- * lock until it returns. The lock covers only what ends before then, so work must stop and await
- * the threads that it starts, and wait for a future or a {@code Mono} instead of returning it.
+ * lock until it returns. The lock is then released, so work must stop and await the threads that it
+ * starts, and wait for a future or a {@code Mono} instead of returning it.
  *
  * <p><b>Stopped work must roll back its transaction.</b> By default, Spring and Jakarta
  * Transactions commit after a checked exception, including the {@link InterruptedException} that
