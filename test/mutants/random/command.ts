@@ -50,7 +50,7 @@ export async function measureRandomMutants(options: RandomOptions): Promise<void
   const killed = sample.length - measurement.alive.size
   const percent = ((100 * killed) / sample.length).toFixed(1)
   console.log(
-    `\nThe tests killed ${killed} of ${sample.length} mutants (${percent}%) of ${modules.join(' and ')}, with the seed ` +
+    `\nThe tests killed ${killed} of ${sample.length} mutants (${percent}%) of ${modules.join(', ')}, with the seed ` +
       `${options.seed} and ${files.length} test files. This run took ${Math.round(process.uptime())} s.`,
   )
 }
