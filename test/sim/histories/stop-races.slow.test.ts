@@ -124,6 +124,20 @@ t.test(
   },
 )
 
+t.test('a removed node responds to its open calls before it exits, so that their clients fail over', async (t) => {
+  const { script, a, b } = fixture({ faults: ['changeMembers'] })
+  script.hold(a, { ttlMs: 600_000 })
+  const waiting = script.acquire(b, { requestId: script.requestId() })
+  script.advance(100)
+  script.world.memberChanges.ask(a, { kind: 'remove', member: b.id, isForced: false })
+  script.until(() => !script.replicaOf(a).core.raft.members.includes(b.id), 'the leader has appended the removal')
+  script.isolate(b)
+  script.advance(100)
+  script.heal()
+  script.until(() => waiting.reply !== null, 'the waiter has a response')
+  t.same([outcomeOf(waiting), b.isUp], ['unknown', true])
+})
+
 function stop(script: Script, machine: Machine): void {
   machine.stop()
   script.until(() => !machine.isUp, `${machine.id} has stopped`, 3000)

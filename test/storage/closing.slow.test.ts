@@ -1,15 +1,20 @@
-// Closes a log store while its background work is held at a gate, so that the close is certain to meet that work.
-import { readFileSync, writeFileSync } from 'node:fs'
+// Closes a store while its background work is held at a gate, so that the close is certain to meet that work.
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { Level } from 'level'
 import t from 'tap'
 import type { Test } from 'tap'
+import { asIndex } from '../../src/base/ids.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
+import { openLevelStateStore } from '../../src/storage/level-state-store.ts'
 import { LogFiles } from '../../src/storage/log-files.ts'
-import { read } from './builders.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { read, write } from './builders.ts'
 import { copyOf } from './corrupt-files.ts'
 import { interceptLevel } from './delayed-writes.ts'
 import { append, journaledLog } from './journal-builders.ts'
+import { load, someRules } from './state-builders.ts'
 
 /** Entry 129 starts a transfer to LevelDB. It proceeds with `complete` once the store has begun to drain its journal. */
 async function logWithHeldTransfer(t: Test, complete: (write: () => Promise<void>) => Promise<void>) {
@@ -77,4 +82,33 @@ t.test('close waits for a read that has not reached LevelDB yet', async (t) => {
   await closing
   t.equal((await reading).length, 3)
   t.same(events, ['read', 'closing'])
+})
+
+t.test('close waits for the deletion of trimmed entries, and writes nothing if that fails', async (t) => {
+  const { store } = await journaledLog(t, 3)
+  let failDeletion = (): void => {}
+  const deletion = new Promise<void>((_, reject) => (failDeletion = () => reject(new Error('IO error: no space'))))
+  t.capture(Level.prototype, 'clear', () => deletion)
+  await write(store, { trimTo: asIndex(2) })
+  const counterWrites = t.capture(LogFiles.prototype, 'storeCounter', async () => {})
+  const closing = store.close()
+  await nextTurn()
+  failDeletion()
+  await closing
+  t.equal(counterWrites().length, 0)
+})
+
+t.test('closed stores leave no file open', async (t) => {
+  const useStores = async (): Promise<void> => {
+    const { store } = await journaledLog(t, 3)
+    await store.close()
+    const state = await openLevelStateStore(join(temporaryDirectory(t), 'state'), { rules: someRules })
+    await load(state)
+    await state.close()
+  }
+  // The first use starts threads that keep descriptors of their own.
+  await useStores()
+  const descriptorCount = readdirSync('/dev/fd').length
+  await useStores()
+  t.equal(readdirSync('/dev/fd').length, descriptorCount)
 })
