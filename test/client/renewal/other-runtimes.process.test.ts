@@ -17,19 +17,24 @@ interface Imitation {
   /** What `process.hrtime` reads when each thread starts. */
   readonly userStartS?: number
   readonly renewalStartS?: number
+  /** The source of a function that replaces each read of /proc/uptime. */
+  readonly readUptimeFile?: string
 }
 
 /** A module that every thread preloads. It also slows the start of the renewal thread. */
-function preloadOf({ runtime, userStartS = 0, renewalStartS = 0 }: Imitation): string {
+function preloadOf({ runtime, userStartS = 0, renewalStartS = 0, readUptimeFile = 'readFileSync' }: Imitation): string {
   return `
+    const fs = require('node:fs')
     const os = require('node:os')
     const threads = require('node:worker_threads')
     const { hrtime } = process
     const { uptime } = os
+    const { readFileSync } = fs
     const originS = hrtime()[0] - (threads.isMainThread ? ${userStartS} : ${renewalStartS})
     process.versions.${runtime} ??= '1.0.0'
     process.hrtime = () => hrtime([originS, 0])
     os.uptime = () => Math.ceil(uptime())
+    fs.readFileSync = (path, options) => (path === '/proc/uptime' ? ${readUptimeFile} : readFileSync)(path, options)
     threads.Worker = class extends threads.Worker {
       constructor(code, options) {
         super(code, { ...options, execArgv: ['--require', __filename] })
@@ -136,6 +141,29 @@ t.test('the clock keeps running, and notices a suspension, if /proc/uptime can n
   const { awakeMs, suspendedMs } = await run(t, { runtime: 'deno' }, program)
   t.ok(Math.abs(Number(awakeMs)) < 12, `${String(awakeMs)} ms without a suspension`)
   t.ok(Number(suspendedMs) > 3_598_000, `${String(suspendedMs)} ms after an hour`)
+})
+
+const failsWith = (code: string): string => `() => { throw Object.assign(new Error('${code}'), { code: '${code}' }) }`
+
+const printsUptimeStep = `
+  import { uptimeStepMs } from '${compiled('src/client/shared/clock.js')}'
+  console.log(JSON.stringify({ uptimeStepMs }))`
+
+const unusableUptimeFiles = {
+  'masked with /dev/null': `() => ''`,
+  'replaced by a constant': `() => '0.01 0.01'`,
+  unreadable: failsWith('EACCES'),
+}
+for (const [what, readUptimeFile] of Object.entries(unusableUptimeFiles))
+  t.test(`a lease is renewed with whole seconds since boot if /proc/uptime is ${what}`, async (t) => {
+    const imitation = { runtime: 'bun', userStartS: dayS, readUptimeFile }
+    t.same(await run(t, imitation, printsUptimeStep), { uptimeStepMs: 1000 })
+    t.equal((await run(t, imitation, holder({ isBlocked: true })))['outcome'], 'renewed')
+  })
+
+t.test('a thread that starts without a free file descriptor chooses the same clock as the others', async (t) => {
+  const imitation = { runtime: 'bun', readUptimeFile: failsWith('EMFILE') }
+  t.same(await run(t, imitation, printsUptimeStep), { uptimeStepMs: 10 })
 })
 
 /** Stand-ins for each runtime's way to call the C library. */
