@@ -57,7 +57,9 @@ for (const time of ['real', 'virtual'] as const) {
   t.test(`on ${time} time, work that sleeps with its signal ends when the lock is lost`, async (t) => {
     await using cluster = await TestCluster.start({ time, nodes: 1 })
     const working = cluster.client().withLock('a', async ({ signal }) => {
-      await Promise.all([cluster.sleep(hourMs, { signal }), cluster.loseLock('a')])
+      const sleep = cluster.sleep(hourMs, { signal })
+      await cluster.loseLock('a')
+      await sleep
     })
     await t.rejects(working, { code: 'lock_lost' })
   })
