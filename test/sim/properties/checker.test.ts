@@ -3,15 +3,17 @@
 import t from 'tap'
 import { asIndex, asLockName, asNodeId, asRequestId, asSequence, asSessionId, asToken } from '../../../src/base/ids.ts'
 import type { FinalResult } from '../../../src/node/commands/submission.ts'
-import { electionBoundMs, properties, recoveryBoundMs, violationsIn } from './checker.ts'
+import { electionBoundMs, expiryBoundMs, properties, recoveryBoundMs, violationsIn } from './checker.ts'
 import { holdsOf } from './history.ts'
 import type { Call, History, Partition, Probe, Read, Request } from './history.ts'
+import { waitMaxMs } from './schedule.ts'
 
 type When = readonly [sentAt: number, repliedAt: number]
 
 const n1 = asNodeId('n1')
 const n2 = asNodeId('n2')
 const n3 = asNodeId('n3')
+const waitMs = waitMaxMs
 const session = asSessionId('s-1')
 
 function call(client: string, request: Request, [sentAt, repliedAt]: When, result: FinalResult | null): Call {
@@ -28,7 +30,7 @@ interface GrantOptions {
 
 function granted(client: string, token: number, when: When, validForMs: number, options: GrantOptions = {}): Call {
   const { lock = 'a', requestId = `${client}-${token}`, sequence = token, session = null } = options
-  return call(client, { kind: 'acquire', lock, requestId, session }, when, {
+  return call(client, { kind: 'acquire', lock, requestId, session, waitMs }, when, {
     kind: 'granted',
     lock: asLockName(lock),
     token: asToken(token),
@@ -43,7 +45,7 @@ function granted(client: string, token: number, when: When, validForMs: number, 
 
 function stillWaiting(client: string, sequence: number, when: When, lock = 'a'): Call {
   const requestId = asRequestId(`${client}-waiting`)
-  return call(client, { kind: 'acquire', lock, requestId, session: null }, when, {
+  return call(client, { kind: 'acquire', lock, requestId, session: null, waitMs }, when, {
     kind: 'stillWaiting',
     lock: asLockName(lock),
     session: null,
@@ -55,7 +57,7 @@ function stillWaiting(client: string, sequence: number, when: When, lock = 'a'):
 }
 
 function unanswered(client: string, sentAt: number, requestId: string): Call {
-  return call(client, { kind: 'acquire', lock: 'a', requestId, session: null }, [sentAt, Infinity], null)
+  return call(client, { kind: 'acquire', lock: 'a', requestId, session: null, waitMs }, [sentAt, Infinity], null)
 }
 
 function released(client: string, token: number, when: When): Call {
@@ -89,7 +91,16 @@ function shown(token: number | null, [sentAt, repliedAt]: When, options: GrantOp
 function violated(events: readonly (Call | Read)[], rest: Partial<History> = {}): string[] {
   const calls = events.filter((event) => 'kind' in event)
   const reads = events.filter((event): event is Read => !('kind' in event))
-  const violations = violationsIn({ calls, reads, partitions: [], probes: [], healedAt: Infinity, now: 1000, ...rest })
+  const violations = violationsIn({
+    calls,
+    reads,
+    partitions: [],
+    probes: [],
+    silences: [],
+    healedAt: Infinity,
+    now: 1000,
+    ...rest,
+  })
   return Object.entries(properties)
     .filter(([, property]) => violations.some((violation) => violation.property === property))
     .map(([name]) => name)
@@ -177,6 +188,27 @@ t.test('L2 a later request must get a greater sequence number', async (t) => {
   const waiter = stillWaiting('y', 7, [0, 10])
   t.same(violated([waiter, granted('x', 1, [10, 20], 50, { sequence: 6 })]), ['fairness'])
   t.same(violated([waiter, granted('x', 1, [9, 20], 50, { sequence: 6 })]), [], 'the requests were concurrent')
+})
+
+t.test('L2 a waiter that polls again at once must keep its sequence number', async (t) => {
+  const poll = stillWaiting('y', 7, [0, 1500])
+  t.same(violated([poll, stillWaiting('y', 8, [1510, 3010])]), ['fairness'])
+  t.same(violated([poll, granted('y', 1, [1510, 1520], 50, { requestId: 'y-waiting', sequence: 8 })]), ['fairness'])
+  t.same(violated([poll, stillWaiting('y', 7, [1510, 3010])]), [])
+  t.same(violated([poll, stillWaiting('y', 8, [4000, 5500])]), [], 'it polled again late')
+  t.same(violated([poll, stillWaiting('y', 8, [1510, 6000])]), [], 'its second poll was delayed')
+  t.same(violated([poll, stillWaiting('z', 8, [1510, 3010])]), [], 'it is another request')
+})
+
+t.test('L1 a lock must not keep its holder for longer than the TTL while the clients are silent', async (t) => {
+  const silences = [{ from: 0, until: 10_000 }]
+  const before = shown(3, [0, 10])
+  const late: When = [10 + expiryBoundMs, 20 + expiryBoundMs]
+  t.same(violated([before, shown(3, late)], { silences }), ['expiry'])
+  t.same(violated([before, shown(3, late)]), [], 'the holder may have renewed it')
+  t.same(violated([before, shown(3, [9 + expiryBoundMs, 20 + expiryBoundMs])], { silences }), [], 'it still has time')
+  t.same(violated([before, shown(4, late)], { silences }), [], 'a waiter has got it')
+  t.same(violated([shown(null, [0, 10]), shown(null, late)], { silences }), [], 'it is free')
 })
 
 t.test('a node in the minority of a clean split must not grant, renew or read', async (t) => {

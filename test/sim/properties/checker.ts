@@ -2,13 +2,17 @@
 // exact conditions. The simulator's internal checks run as well, and usually notice a bug before a client can.
 import { grantsOf, hasSucceeded, holdsOf, includes, resultOf, showsLease, showsSessionEnd } from './history.ts'
 import type { Call, Grant, History, Hold, Probe, Read } from './history.ts'
-import { ttlMs, waitMaxMs } from './schedule.ts'
+import { pollMs, ttlMs, waitMaxMs } from './schedule.ts'
 import { timeInWords } from './words.ts'
 
 /** How long a majority may take to reconnect and to elect a leader. It leaves room for several split votes. */
 export const electionBoundMs = 10_000
-/** L1: after the election, abandoned requests time out, and the last grant to one of them expires. */
-export const recoveryBoundMs = electionBoundMs + waitMaxMs + ttlMs + 1000
+/** L1, without an election. */
+export const expiryBoundMs = ttlMs + 1000
+/** After the election, abandoned requests time out, and the last grant to one of them expires. */
+export const recoveryBoundMs = electionBoundMs + waitMaxMs + expiryBoundMs
+/** A waiter without a call stays queued for at least 2 s, which covers a poll and two delays of this length. */
+const promptMs = 200
 
 /** A history, with what follows from it. */
 interface Evidence extends History {
@@ -34,11 +38,15 @@ export const properties = {
   sessions: { statement: "A session's locks end when the session does.", checks: [survivorsOfSessions] },
   fairness: {
     statement: 'Waiters are served in the order of their sequence numbers (L2).',
-    checks: [grantsOutOfOrder, overtakenWaiters, earlierSequences],
+    checks: [grantsOutOfOrder, overtakenWaiters, earlierSequences, lostPositions],
   },
   minority: { statement: 'While a clean split lasts, the minority grants no new request.', checks: [minorityLeases] },
   majority: { statement: 'While a clean split lasts, the majority keeps granting (L3).', checks: [stalledMajorities] },
-  recovery: { statement: 'The healed cluster recovers (L1, L3).', checks: [blockedLocks, unansweredCalls] },
+  recovery: { statement: 'The healed cluster recovers (L3).', checks: [blockedLocks, unansweredCalls] },
+  expiry: {
+    statement: 'A lease that is not renewed ends within its TTL and one second (L1).',
+    checks: [unexpiredLeases],
+  },
 } as const satisfies Record<string, Property>
 
 export interface Violation {
@@ -177,6 +185,39 @@ function* earlierSequences({ calls, grants }: Evidence): Iterable<string> {
       const known = call.tracked.repliedAt <= sentAt ? resultOf(call) : null
       if ((known?.kind === 'granted' || known?.kind === 'stillWaiting') && known.sequence >= grant.sequence)
         yield `Client ${call.client} had sequence number ${known.sequence}. A later request of client ${grant.client} got ${grant.sequence}.`
+    }
+  }
+}
+
+/** A waiter that polls again at once keeps its sequence number. Slow calls prove nothing, because it may have timed out. */
+function* lostPositions({ calls }: Evidence): Iterable<string> {
+  const isPrompt = ({ tracked }: Call) => tracked.repliedAt - tracked.sentAt < pollMs + promptMs
+  const polls = calls
+    .filter((call) => call.kind === 'acquire')
+    .filter((call) => call.waitMs === waitMaxMs && isPrompt(call))
+  for (const [earlier, later] of pairsOf(polls)) {
+    const gapMs = later.tracked.sentAt - earlier.tracked.repliedAt
+    if (earlier.requestId !== later.requestId || gapMs < 0 || gapMs > promptMs) continue
+    const before = resultOf(earlier)
+    const after = resultOf(later)
+    if (before?.kind !== 'stillWaiting' || (after?.kind !== 'stillWaiting' && after?.kind !== 'granted')) continue
+    if (after.sequence !== before.sequence)
+      yield `Client ${later.client} waited for lock ${later.lock} with sequence number ${before.sequence}. It polled again at once, and got ${after.sequence}.`
+  }
+}
+
+// ---- expiry
+
+/** While no client renews anything, a lock must not keep its holder for longer than the TTL and one second. */
+function* unexpiredLeases({ silences, reads }: Evidence): Iterable<string> {
+  for (const silence of silences) {
+    const ofHolders = reads.filter(({ tracked }) => covers(silence, tracked) && typeof tracked.token === 'number')
+    for (const [first, second] of pairsOf(ofHolders)) {
+      if (
+        first.tracked.token === second.tracked.token &&
+        second.tracked.sentAt >= first.tracked.repliedAt + expiryBoundMs
+      )
+        yield `${readInWords(first)}. ${readInWords(second)}, although no client had renewed it.`
     }
   }
 }

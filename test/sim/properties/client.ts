@@ -2,10 +2,10 @@
 // of every client: it renews its leases, polls while it waits, and retries at another node with the same request ID.
 import type { NodeId, SessionId, Token } from '../../../src/base/ids.ts'
 import { resultOf, showsSessionEnd } from './history.ts'
-import type { Call } from './history.ts'
-import { isPending, pollMs } from './recorder.ts'
-import type { Recorder, RequestToSend } from './recorder.ts'
-import { ttlMs } from './schedule.ts'
+import type { Call, Request } from './history.ts'
+import { isPending } from './recorder.ts'
+import type { Recorder } from './recorder.ts'
+import { pollMs, ttlMs } from './schedule.ts'
 import type { ClientStep, Usage } from './schedule.ts'
 
 /** All clients renew at the multiples of this interval, so leases often expire together, as after a batched renewal. */
@@ -34,6 +34,8 @@ export class Client {
   #reachable: readonly NodeId[]
   #node: NodeId
   #session: Session | null = null
+  /** The last session that the client has closed, or of whose end it has been told. */
+  #endedSession: SessionId | null = null
   /** The client has at most one request for each lock. */
   readonly #requests = new Map<string, LockRequest>()
   #requestCount = 0
@@ -97,6 +99,7 @@ export class Client {
       hangUp: () => this.#hangUp(),
       giveUp: () => this.#giveUp(preferredLock),
       closeSession: () => this.#closeSession(),
+      reuseSession: () => this.#reuseSession(preferredLock),
       kill: () => this.#kill(),
     }
     const formerNode = this.#node
@@ -144,8 +147,16 @@ export class Client {
     const session = this.#session?.id ?? null
     if (session === null) return null
     this.#send({ kind: 'closeSession', session })
-    this.#forgetRequests()
+    this.#endSession()
     return `closes its session at ${this.#node}`
+  }
+
+  #reuseSession(lock: string): string | null {
+    const session = this.#endedSession
+    if (session === null) return null
+    this.#send({ kind: 'renewSession', session })
+    this.#send({ kind: 'acquire', lock, requestId: this.#nextRequestId(), session, waitMs: 0 })
+    return `renews its former session at ${this.#node}, and requests lock ${lock} in it`
   }
 
   #kill(): string | null {
@@ -192,7 +203,7 @@ export class Client {
     } else if (call.kind === 'release' || call.kind === 'closeSession') {
       if (result === null) this.#send(call)
     } else if (showsSessionEnd(call)) {
-      if ('session' in call && call.session === this.#session?.id) this.#forgetRequests()
+      if ('session' in call && call.session === this.#session?.id) this.#endSession()
     } else if (result?.kind === 'rejected' && 'lock' in call) {
       const request = this.#requests.get(call.lock)
       if (request !== undefined && isOfRequest(call, request)) this.#requests.delete(call.lock)
@@ -233,7 +244,7 @@ export class Client {
     return hasLease
   }
 
-  #send(request: RequestToSend): Call {
+  #send(request: Request): Call {
     const call = this.#recorder.send(this.name, this.#node, request)
     this.#openCalls.add(call)
     return call
@@ -242,6 +253,11 @@ export class Client {
   #moveOn(): void {
     const next = (this.#reachable.indexOf(this.#node) + 1) % this.#reachable.length
     this.#node = this.#reachable[next] ?? this.#node
+  }
+
+  #endSession(): void {
+    this.#endedSession = this.#session?.id ?? null
+    this.#forgetRequests()
   }
 
   #forgetRequests(): void {

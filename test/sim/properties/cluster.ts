@@ -4,10 +4,10 @@ import { assert } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { precondition } from '../../support/harness-error.ts'
 import type { Machine } from '../machines/machine.ts'
-import { electionBoundMs, recoveryBoundMs } from './checker.ts'
+import { electionBoundMs, expiryBoundMs, recoveryBoundMs } from './checker.ts'
 import { Client } from './client.ts'
 import { hasSucceeded } from './history.ts'
-import type { History, Probe } from './history.ts'
+import type { History, Period, Probe } from './history.ts'
 import { Network } from './network.ts'
 import { isPending, Recorder } from './recorder.ts'
 import { clientNames, lockNames, waitMaxMs } from './schedule.ts'
@@ -30,6 +30,8 @@ export class Cluster {
   /** The clients of the schedule and of the probes. */
   readonly #clients = new Map<string, Client>()
   readonly #probes: Probe[] = []
+  readonly #silences: Period[] = []
+  #areClientsSilent = false
   #healedAt = Infinity
   /** Called after every tick. */
   onTick: () => void = () => {}
@@ -50,7 +52,15 @@ export class Cluster {
 
   get history(): History {
     const { calls, reads, now } = this.recorder
-    return { calls, reads, now, partitions: this.network.partitions, probes: this.#probes, healedAt: this.#healedAt }
+    return {
+      calls,
+      reads,
+      now,
+      partitions: this.network.partitions,
+      probes: this.#probes,
+      silences: this.#silences,
+      healedAt: this.#healedAt,
+    }
   }
 
   client(name: string): Client {
@@ -74,7 +84,7 @@ export class Cluster {
     for (let leftMs = ms; leftMs > 0 && !isDone(); leftMs -= tickMs) {
       this.recorder.advance(Math.min(tickMs, leftMs))
       this.network.flap()
-      for (const client of this.#clients.values()) client.act()
+      if (!this.#areClientsSilent) for (const name of clientNames) this.client(name).act()
       for (const probe of this.#probes) this.#continueProbe(probe)
       this.onTick()
     }
@@ -89,37 +99,59 @@ export class Cluster {
 
   /** The running nodes in the majority of a clean split, if they are a quorum. Otherwise it is empty. */
   get runningMajority(): readonly NodeId[] {
-    const running = this.machines.filter(({ isUp, process }) => isUp && process?.isPaused === false)
-    const nodes = running.map(({ id }) => id).filter((id) => this.network.majority.includes(id))
+    const nodes = this.network.majority.filter((node) => this.#isRunning(node))
     return nodes.length > this.machines.length / 2 ? nodes : []
   }
 
-  /** Lets the split last until a new client has got an unused lock at each node of the running majority. */
-  probeMajority(): void {
-    const probes = this.runningMajority.map((node) =>
-      this.#startProbe('majority', node, `unused${this.#probes.length + 1}`),
-    )
-    this.pass(electionBoundMs + defaultTickMs, () => probes.every(({ hasHeldLock }) => hasHeldLock))
+  /** The nodes of a whole network, or of a clean split's majority, if all of them run. Otherwise it is empty. */
+  get healthySide(): readonly NodeId[] {
+    const nodes = this.network.isWhole ? this.recorder.nodes : this.network.majority
+    return nodes.every((node) => this.#isRunning(node)) ? nodes : []
   }
 
-  /**
-   * Ends every fault, and waits for the recovery. The clients stop renewing, and release their locks. New clients then
-   * need every lock and every node, and all calls need a response.
-   */
-  recover(): void {
+  /** Lets time pass until a new client has got an unused lock at each of these nodes. Returns whether all have. */
+  probe(nodes: readonly NodeId[]): boolean {
+    const probes = nodes.map((node) => this.#startProbe('majority', node, `unused${this.#probes.length + 1}`))
+    return this.pass(electionBoundMs + defaultTickMs, () => probes.every(({ hasHeldLock }) => hasHeldLock))
+  }
+
+  /** Silences the clients, and reads their locks before and after the time in which their leases must expire. */
+  awaitExpiry(nodes: readonly NodeId[]): void {
+    this.#areClientsSilent = true
+    // A node's commands apply in order, so no renewal is under way once each node has served a probe.
+    if (this.probe(nodes)) {
+      const from = this.recorder.now
+      this.#readLocks(nodes.slice(0, 1))
+      this.pass(expiryBoundMs + defaultTickMs)
+      this.#readLocks(nodes.slice(0, 1))
+      // Cluster time stands still during an election, which L1 allows for.
+      if (this.elections.every(({ at }) => at < from)) this.#silences.push({ from, until: this.recorder.now })
+    }
+    this.#areClientsSilent = false
+  }
+
+  /** Ends every fault, and waits for the recovery. `tell` receives a sentence for each stage. */
+  recover(tell: (sentence: string) => void): void {
+    tell('All faults end. The clients stop renewing, and release each lock that they have or get.')
     this.#endFaults()
     for (const client of this.#clients.values()) client.finish()
     const hasConverged = this.pass(electionBoundMs, () => this.#hasConverged())
     assert(hasConverged, `L3: ${electionBoundMs / 1000} s after the healing, not all nodes follow one leader`)
-    this.#readEverything()
-    for (const [position, node] of this.recorder.nodes.entries())
+    tell('Every lock is read at every node. New clients then request the locks, and the reads are repeated.')
+    const { calls, reads, nodes } = this.recorder
+    this.#assertReadable()
+    for (const [position, node] of nodes.entries())
       this.#startProbe('recovery', node, lockNames[position % lockNames.length] ?? 'a')
-    const { calls, reads } = this.recorder
     const isQuiet = () =>
       [...this.#clients.values()].every(({ isIdle }) => isIdle) &&
       !calls.some(isPending) &&
       reads.every(({ tracked }) => tracked.token !== 'waiting')
-    if (this.pass(recoveryBoundMs + defaultTickMs, isQuiet)) this.#readEverything()
+    if (this.pass(recoveryBoundMs + defaultTickMs, isQuiet)) this.#assertReadable()
+  }
+
+  #isRunning(node: NodeId): boolean {
+    const { isUp, process } = this.recorder.script.world.machine(node)
+    return isUp && process?.isPaused === false
   }
 
   #endFaults(): void {
@@ -140,11 +172,15 @@ export class Cluster {
     })
   }
 
-  /** Reads every lock at every node, so that the checker can compare them with what the clients rely on. */
-  #readEverything(): void {
-    const reads = this.recorder.nodes.flatMap((node) => lockNames.map((lock) => this.recorder.read(node, lock)))
-    const areAnswered = this.pass(readBoundMs, () => reads.every(hasSucceeded))
-    assert(areAnswered, `L3: the healed cluster did not serve a read within ${readBoundMs / 1000} s`)
+  #assertReadable(): void {
+    const areServed = this.#readLocks(this.recorder.nodes)
+    assert(areServed, `L3: the healed cluster did not serve a read within ${readBoundMs / 1000} s`)
+  }
+
+  /** Reads every lock at these nodes, for the checker to judge. Returns whether all reads succeeded in time. */
+  #readLocks(nodes: readonly NodeId[]): boolean {
+    const reads = nodes.flatMap((node) => lockNames.map((lock) => this.recorder.read(node, lock)))
+    return this.pass(readBoundMs, () => reads.every(hasSucceeded))
   }
 
   #startProbe(of: Probe['of'], node: NodeId, lock: string): Client {
@@ -161,6 +197,7 @@ export class Cluster {
   /** A probe needs a second request if its first grant expires before its node learns of it. */
   #continueProbe({ client: name, node, lock }: Probe): void {
     const client = this.client(name)
+    client.act()
     if (client.isIdle && !client.hasHeldLock) client.acquire(lock, node, { waitMs: waitMaxMs, holdMs: 0 })
   }
 }

@@ -25,7 +25,9 @@ export class Coverage {
   /** The cells of the table that no schedule has reached. */
   get unreached(): readonly string[] {
     return labels.flatMap(([situation, label]) =>
-      clusterSizes.filter((size) => this.#count(size, situation) === 0).map((size) => `${label}, on ${size} nodes`),
+      clusterSizes
+        .filter((size) => isPossible(size, situation) && this.#count(size, situation) === 0)
+        .map((size) => `${label}, on ${size} nodes`),
     )
   }
 
@@ -36,7 +38,9 @@ export class Coverage {
     return [
       row('Schedules', (size) => `${size} nodes`),
       row('All', (size) => this.#count(size)),
-      ...labels.map(([situation, label]) => row(label, (size) => this.#count(size, situation))),
+      ...labels.map(([situation, label]) =>
+        row(label, (size) => (isPossible(size, situation) ? this.#count(size, situation) : '-')),
+      ),
     ]
   }
 
@@ -44,4 +48,8 @@ export class Coverage {
     const ofSize = this.#runs.filter(({ members }) => members === size)
     return ofSize.filter(({ situations }) => situation === undefined || situations.has(situation)).length
   }
+}
+
+function isPossible(size: number, situation: Situation): boolean {
+  return situation !== 'twoAndThree' || size === 5
 }

@@ -2,7 +2,7 @@
 // time come together, and independent steps seldom do that. So the generator draws whole episodes: calls, a partition,
 // calls on both sides, and the healing. Independent steps come between and within the episodes.
 import { fc } from '../../support/fast-check.ts'
-import { clientNames, conditions, lockNames, shapes, waitMaxMs } from './schedule.ts'
+import { clientNames, conditions, lockNames, shapes, ttlMs, waitMaxMs } from './schedule.ts'
 import type { ClientStep, Condition, NodeSelector, PartitionStep, Schedule, Step } from './schedule.ts'
 import { ShrinkingSchedules } from './shrinking.ts'
 
@@ -54,6 +54,7 @@ const call = weighted(
   [1, clientStep('renew')],
   [1, clientStep('giveUp')],
   [1, clientStep('closeSession')],
+  [1, clientStep('reuseSession')],
   [1, clientStep('kill')],
 )
 
@@ -70,7 +71,8 @@ const linkFault = weighted<Step>(
 )
 
 const pass: fc.Arbitrary<Step> = fc.record({ kind: fc.constant('pass'), ms: anyMs })
-const independentStep = weighted([6, call], [4, pass], [2, machineFault], [2, linkFault])
+const silence = fc.constant<Step>({ kind: 'silence' })
+const independentStep = weighted([12, call], [8, pass], [4, machineFault], [4, linkFault], [1, silence])
 
 // ---- episodes
 
@@ -130,7 +132,9 @@ const rivalry = concat(listOf(clientStep('release'), 0, 2), listOf(acquire, 1, 3
 /** What happens while a partition lasts for about `ms`. */
 function during(ms: number): fc.Arbitrary<Step[]> {
   if (ms < 1000) return concat(burst, spreadOver(ms))
-  return concat(election, rivalry, spreadOver(ms - 1000), fc.constant([{ kind: 'probeMajority' }]))
+  const busy = concat(spreadOver(ms - 1000), fc.constant([{ kind: 'probeMajority' }]))
+  if (ms < ttlMs) return concat(election, rivalry, busy)
+  return concat(election, rivalry, weighted([4, busy], [1, concat(spreadOver(400), listOf(silence, 1, 1))]))
 }
 
 function concat(...parts: fc.Arbitrary<Step[]>[]): fc.Arbitrary<Step[]> {

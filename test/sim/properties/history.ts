@@ -12,7 +12,13 @@ export type CallTiming = Pick<TrackedCall, 'reply' | 'sentAt' | 'repliedAt'>
 
 /** What a client asks for. */
 export type Request =
-  | { readonly kind: 'acquire'; readonly lock: string; readonly requestId: string; readonly session: SessionId | null }
+  | {
+      readonly kind: 'acquire'
+      readonly lock: string
+      readonly requestId: string
+      readonly session: SessionId | null
+      readonly waitMs: number
+    }
   | { readonly kind: 'renewGrant' | 'release'; readonly lock: string; readonly token: Token }
   | { readonly kind: 'openSession' }
   | { readonly kind: 'renewSession' | 'closeSession'; readonly session: SessionId }
@@ -48,7 +54,7 @@ export interface Probe {
   readonly node: NodeId
   readonly lock: string
   readonly startedAt: number
-  /** The majority of a clean split is asked for an unused lock, and the healed cluster for the clients' locks. */
+  /** A connected majority is asked for an unused lock, and the healed cluster for the clients' locks. */
   readonly of: 'majority' | 'recovery'
 }
 
@@ -57,6 +63,8 @@ export interface History {
   readonly reads: readonly Read[]
   readonly partitions: readonly Partition[]
   readonly probes: readonly Probe[]
+  /** The periods in which a quorum had one leader, and no client sent anything but reads. */
+  readonly silences: readonly Period[]
   /** When the last fault ended; Infinity until then. */
   readonly healedAt: number
   /** The history is complete up to this time. */

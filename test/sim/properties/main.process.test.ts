@@ -45,10 +45,13 @@ t.test('--minutes ends the search with a result', async (t) => {
 t.test("the README's planted bug shrinks to at most eight steps, and the printed command replays it", async (t) => {
   const found = partitions(planted?.flags ?? '')
   t.equal(found.status, 1)
-  const stepsOf = (lines: string[]) => lines.filter((line) => /^# +\d+\.\d+ s {2}/.test(line))
+  const stepsOf = (lines: string[]) => {
+    const [schedule = ''] = lines.join('\n').split('The violation follows')
+    return schedule.match(/^# +\d+\.\d+ s {2}.*/gm) ?? []
+  }
   const steps = stepsOf(found.lines)
   t.ok(steps.length <= 8, 'the schedule is short', { steps })
-  t.same(missingFrom(steps, planted?.excerpt), [], "the README's excerpt is real")
+  t.same(missingFrom(found.lines, planted?.excerpt), [], "the README's excerpt is real")
 
   const [, replayFlags] = /Replay it with: npm test -- partitions (.+)/.exec(found.lines.join('\n')) ?? []
   const replayed = partitions(`${replayFlags} --script`)

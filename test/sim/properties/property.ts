@@ -14,6 +14,9 @@ import type { Schedule } from './schedule.ts'
 export const fixedSeed = 1
 export const defaultRuns = 120
 
+const missedMutantAdvice =
+  'These schedules did not find the planted bug. They run the nodes without HTTP, client libraries or membership changes. ' +
+  'For a bug within that scope, try --minutes.'
 const progressIntervalMs = 5000
 
 export interface Search {
@@ -86,7 +89,7 @@ function reportSuccess(t: Test, search: Search, coverage: Coverage): void {
   for (const { statement } of Object.values(properties)) t.pass(statement)
   t.pass("The simulator's internal checks of Raft, the disks and the lock table hold.")
   for (const line of ['', ...coverage.table, '']) t.comment(line)
-  if (search.mutant !== undefined) return t.comment('These schedules did not find the planted bug. Try --minutes.')
+  if (search.mutant !== undefined) return t.comment(missedMutantAdvice)
   // What a fresh seed or a shorter run reaches is a matter of chance.
   if (search.seed !== fixedSeed || search.only !== undefined || coverage.schedules < defaultRuns) return
   t.same(coverage.unreached, [], 'Every shape and situation is reached.')
@@ -99,7 +102,7 @@ function reportFailure(t: Test, search: Search, shrunk: Schedule): void {
   const { failure, cluster } = runSchedule(shrunk)
   if (failure === null)
     throw new Error('The shrunk schedule passed when it ran again, so the simulator is not deterministic.')
-  const { statement, description, setting, steps, isInRecovery } = failure
+  const { statement, description, setting, steps, recovery } = failure
   t.fail(statement ?? 'An internal check failed.', { diagnostic: false })
   const lines = [
     description,
@@ -107,7 +110,9 @@ function reportFailure(t: Test, search: Search, shrunk: Schedule): void {
     setting,
     `The shrunk schedule has ${steps.length} ${steps.length === 1 ? 'step' : 'steps'}:`,
     ...steps,
-    ...(isInRecovery ? ['The violation follows when all faults have ended, and new clients request the locks.'] : []),
+    ...(recovery.length > 0
+      ? ['The violation follows in the recovery, with which every schedule ends:', ...recovery]
+      : []),
     '',
     `Replay it with: ${replayCommand(search)}`,
     ...(search.printsScript === true

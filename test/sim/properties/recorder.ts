@@ -8,16 +8,8 @@ import type { Scenario } from '../scenario/parameters.ts'
 import { Script } from '../world/script.ts'
 import type { TrackedCall } from '../world/script.ts'
 import type { Call, Read, Request } from './history.ts'
-import { conditions, ttlMs } from './schedule.ts'
+import { conditions, pollMs, ttlMs } from './schedule.ts'
 import type { Schedule } from './schedule.ts'
-
-/** An attempt gets a response after this time, and its request stays queued. */
-export const pollMs = 1500
-
-/** An acquire also says how long it waits. */
-export type RequestToSend =
-  | Exclude<Request, { kind: 'acquire' }>
-  | (Extract<Request, { kind: 'acquire' }> & { waitMs: number })
 
 export class Recorder {
   readonly script: Script
@@ -100,7 +92,7 @@ export class Recorder {
     return read
   }
 
-  send(client: string, node: NodeId, request: RequestToSend): Call {
+  send(client: string, node: NodeId, request: Request): Call {
     const variable = `call${this.calls.length + 1}`
     const { tracked, expression } = this.#submit(node, request)
     this.#print(`const ${variable} = ${expression} // ${client}`)
@@ -119,7 +111,7 @@ export class Recorder {
     call.isAbandoned = true
   }
 
-  #submit(node: NodeId, request: RequestToSend): { tracked: TrackedCall; expression: string } {
+  #submit(node: NodeId, request: Request): { tracked: TrackedCall; expression: string } {
     const { script } = this
     const machine = script.world.machine(node)
     const send = (command: Command) => ({

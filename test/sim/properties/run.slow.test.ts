@@ -56,6 +56,7 @@ t.test('a holder that is confined to the minority loses its locks to a client of
     'outlastsTtl',
     'severalLocks',
     'takeover',
+    'twoAndThree',
   ])
 })
 

@@ -8,7 +8,7 @@ import type { Schedule } from './schedule.ts'
 import { SituationObserver } from './situations.ts'
 import type { Situation } from './situations.ts'
 import { StepRunner } from './steps.ts'
-import { listInWords, timeInWords } from './words.ts'
+import { listInWords, timedLine, timeInWords } from './words.ts'
 
 export interface Failure {
   /** The property that does not hold; null if one of the simulator's internal checks has failed. */
@@ -18,8 +18,8 @@ export interface Failure {
   readonly setting: string
   /** One line for each step that had an effect. */
   readonly steps: readonly string[]
-  /** Whether the failure came only after the steps, when all faults had ended. */
-  readonly isInRecovery: boolean
+  /** The stages of the recovery that preceded the failure, if it came only after the steps. */
+  readonly recovery: readonly string[]
 }
 
 export interface Run {
@@ -32,14 +32,17 @@ export function runSchedule(schedule: Schedule): Run {
   const cluster = new Cluster(schedule)
   const observer = new SituationObserver(cluster)
   const runner = new StepRunner(cluster)
+  const recovery: string[] = []
   const violation =
     violationDuring(cluster, () => {
       cluster.recorder.script.bootstrap()
       for (const step of schedule.steps) runner.execute(step)
-    }) ?? violationDuring(cluster, () => cluster.recover())
+    }) ??
+    violationDuring(cluster, () =>
+      cluster.recover((sentence) => recovery.push(timedLine(cluster.recorder.now, sentence))),
+    )
   if (violation === null) return { failure: null, situations: observer.reached, cluster }
-  const isInRecovery = cluster.history.healedAt < Infinity
-  const failure = { ...violation, setting: settingInWords(schedule), steps: runner.sentences, isInRecovery }
+  const failure = { ...violation, setting: settingInWords(schedule), steps: runner.sentences, recovery }
   return { failure, situations: new Set(), cluster }
 }
 
@@ -62,7 +65,7 @@ function violationDuring(cluster: Cluster, phase: () => void): Pick<Failure, 'st
 function internalFailureInWords({ message }: Error, now: number): string {
   const [firstLine = ''] = message.split('\n')
   const labeled = firstLine.replace(/^\d+(?=:)/, (number) => `C${number.padStart(2, '0')}`)
-  return `${labeled} (at ${timeInWords(now)})`
+  return `This assertion failed at ${timeInWords(now)}: ${labeled}`
 }
 
 function settingInWords({ members, withSession, conditions: names }: Schedule): string {

@@ -13,6 +13,8 @@ export type Lock = (typeof lockNames)[number]
 export const ttlMs = 2000
 /** The longest `waitMs` of a request. */
 export const waitMaxMs = 8000
+/** An attempt gets a response after this time, and its request stays queued. */
+export const pollMs = 1500
 
 /** Selects a node by its index, modulo the number of candidates, or by its role. */
 export type NodeSelector = number | 'leader' | 'formerLeader'
@@ -72,7 +74,7 @@ export interface AcquireStep extends Usage {
 
 /** What a client can do besides an acquire. `lock` says which of its requests it prefers for that. */
 export interface ClientStep {
-  readonly kind: 'retry' | 'release' | 'renew' | 'hangUp' | 'giveUp' | 'closeSession' | 'kill'
+  readonly kind: 'retry' | 'release' | 'renew' | 'hangUp' | 'giveUp' | 'closeSession' | 'reuseSession' | 'kill'
   readonly client: ClientName
   readonly lock: Lock
   readonly at: NodeSelector
@@ -85,6 +87,8 @@ export type Step =
   | { readonly kind: 'read'; readonly lock: Lock; readonly at: NodeSelector }
   /** If a majority is split off cleanly, the split lasts until a new client has got a free lock at each of its nodes. */
   | { readonly kind: 'probeMajority' }
+  /** After such a probe, in a clean split or a whole network, the clients send nothing until their leases must have expired. */
+  | { readonly kind: 'silence' }
   | NetworkStep
   | MachineStep
   | AcquireStep

@@ -18,6 +18,7 @@ export const shapeLabels = {
 } as const satisfies Record<Shape, string>
 
 export const situationLabels = {
+  twoAndThree: 'Five nodes are split into two and three',
   brief: 'A partition ends before the election timeout',
   outlastsTtl: 'A partition outlasts the TTL',
   handover: 'A lock passes to another client',
@@ -29,6 +30,8 @@ export const situationLabels = {
   severalWaiters: 'Several waiters queue for one lock',
   severalLocks: 'A session holds several locks',
   sessionEndsWithLock: 'A session ends while it holds a lock',
+  sessionReused: 'A session is used after its end',
+  silence: 'The clients fall silent while a lock is held',
   nodeFault: 'A node is down or frozen during a partition',
 } as const
 
@@ -46,12 +49,14 @@ export class SituationObserver {
 
   /** The situations so far. */
   get reached(): ReadonlySet<Situation> {
-    const { calls, partitions, probes } = this.#cluster.history
+    const { calls, reads, partitions, probes, silences, healedAt } = this.#cluster.history
     const holds = holdsOf(calls)
-    const handovers = handoversOf(holds)
+    // The recovery makes every holder release its locks, so its handovers do not count.
+    const handovers = handoversOf(holds.filter(({ from }) => from <= healedAt))
     // A partition that is replaced at once has had no effect.
     const lasting = partitions.filter(({ from, until }) => until > from)
     const inHistory = {
+      twoAndThree: lasting.some(({ majority }) => majority?.length === 3),
       brief: lasting.some(({ from, until }) => until - from < defaultRaftOptions.electionTimeoutMinMs),
       outlastsTtl: lasting.some(({ from, until }) => until - from > ttlMs),
       handover: handovers.length > 0,
@@ -63,8 +68,14 @@ export class SituationObserver {
       minorityAsked: lasting.some((split) =>
         calls.some((call) => call.kind === 'acquire' && isAtMinority(split, call)),
       ),
-      majorityProbed: probes.some(({ of }) => of === 'majority'),
+      majorityProbed: probes.some(
+        ({ of, startedAt }) => of === 'majority' && lasting.some((split) => includes(split, startedAt)),
+      ),
       severalLocks: holds.some((hold) => holds.some((other) => isHeldTogether(hold, other))),
+      sessionReused: isEndedSessionUsed(calls),
+      silence: silences.some((silence) =>
+        reads.some(({ tracked }) => includes(silence, tracked.sentAt) && typeof tracked.token === 'number'),
+      ),
       sessionEndsWithLock: hasSessionEndedWithLock(calls),
     }
     const situations = Object.keys(inHistory) as (keyof typeof inHistory)[]
@@ -100,11 +111,9 @@ interface Handover {
   readonly next: Hold
 }
 
-/** Probes do not count, because every recovery has them. */
 function handoversOf(holds: readonly Hold[]): readonly Handover[] {
-  const ofClients = holds.filter(({ grant }) => !grant.client.startsWith('probe'))
-  return ofClients.flatMap((next, position) => {
-    const former = ofClients.slice(0, position).findLast(({ grant }) => grant.lock === next.grant.lock)
+  return holds.flatMap((next, position) => {
+    const former = holds.slice(0, position).findLast(({ grant }) => grant.lock === next.grant.lock)
     return former === undefined || former.grant.client === next.grant.client ? [] : { former, next }
   })
 }
@@ -138,4 +147,11 @@ function hasSessionEndedWithLock(calls: readonly Call[]): boolean {
   const ended = new Set(calls.flatMap((call) => ('session' in call && showsSessionEnd(call) ? call.session : [])))
   const released = new Set(calls.flatMap((call) => (call.kind === 'release' ? call.token : [])))
   return grantsOf(calls).some(({ session, token }) => session !== null && ended.has(session) && !released.has(token))
+}
+
+function isEndedSessionUsed(calls: readonly Call[]): boolean {
+  const ofSessions = calls.filter((call) => 'session' in call)
+  const follows = (end: (typeof ofSessions)[number]) =>
+    ofSessions.some(({ session, tracked }) => session === end.session && tracked.sentAt >= end.tracked.repliedAt)
+  return ofSessions.filter(showsSessionEnd).some(follows)
 }

@@ -8,7 +8,7 @@ import type { Call } from './history.ts'
 import { clientNames, waitMaxMs } from './schedule.ts'
 import type { AcquireStep, ClientStep, MachineStep, NetworkStep, PartitionStep, Step } from './schedule.ts'
 import { between, groupInWords, layoutOf } from './shapes.ts'
-import { listInWords, timeInWords } from './words.ts'
+import { listInWords, timedLine, timeInWords } from './words.ts'
 
 export class StepRunner {
   readonly #cluster: Cluster
@@ -21,7 +21,7 @@ export class StepRunner {
 
   /** One line for each step that has had an effect, with its virtual time. */
   get sentences(): readonly string[] {
-    return this.#narration.map(({ at, compose }) => `${timeInWords(at).padStart(8)}  ${compose()}`)
+    return this.#narration.map(({ at, compose }) => timedLine(at, compose()))
   }
 
   /** Skips a step that does not apply in the current state. */
@@ -35,6 +35,8 @@ export class StepRunner {
         return this.#awaitElection(step.ms)
       case 'probeMajority':
         return this.#probeMajority()
+      case 'silence':
+        return this.#silence()
       case 'partition':
         return this.#partition(step)
       case 'isolate':
@@ -57,6 +59,7 @@ export class StepRunner {
       case 'hangUp':
       case 'giveUp':
       case 'closeSession':
+      case 'reuseSession':
       case 'kill':
         return this.#actAsClient(step)
       default:
@@ -88,7 +91,16 @@ export class StepRunner {
     this.#tell(
       () => `New clients request unused locks at ${groupInWords(nodes)}, and the split lasts until they have them.`,
     )
-    this.#cluster.probeMajority()
+    this.#cluster.probe(nodes)
+  }
+
+  #silence(): void {
+    const nodes = this.#cluster.healthySide
+    if (nodes.length === 0) return
+    this.#tell(
+      () => `The clients stay silent for longer than the TTL. The locks are read at ${nodes[0]} before and after that.`,
+    )
+    this.#cluster.awaitExpiry(nodes)
   }
 
   #partition(step: PartitionStep): void {

@@ -5,6 +5,10 @@ export function timeInWords(ms: number): string {
   return `${(ms / 1000).toFixed(3)} s`
 }
 
+export function timedLine(atMs: number, sentence: string): string {
+  return `${timeInWords(atMs).padStart(8)}  ${sentence}`
+}
+
 /** Joins the items as in "x, y and z". */
 export function listInWords(items: readonly string[]): string {
   if (items.length < 2) return items.join()
