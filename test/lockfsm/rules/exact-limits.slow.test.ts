@@ -160,6 +160,19 @@ t.test('a multi-lock request has at most 64 locks, and its last part can be canc
   t.equal(table.holder('lock-62'), null)
 })
 
+t.test('the cleanup of a large session finds an awaited grant within 20,000 waiters and holders', async (t) => {
+  const isFreedFirst = (earlierWaiterCount: number) => {
+    const table = new CrowdTable({ phaseWorkMax: 1 })
+    const session = table.open()
+    table.acquireMany(2, (index) => ({ session, lock: `lock-${index}` }))
+    table.acquireMany(1 + earlierWaiterCount, { waitMs: day })
+    table.acquire({ lock: 'lock-1', waitMs: day })
+    table.close(session)
+    return table.holder('lock-1') === null
+  }
+  t.same([isFreedFirst(19_998), isFreedFirst(19_999)], [true, false])
+})
+
 t.test('a request overtakes 256 waiters whose run is in backoff', async (t) => {
   const resultsBehind = (waiterCount: number) => {
     const table = new CrowdTable()

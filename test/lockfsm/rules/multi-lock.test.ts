@@ -224,3 +224,36 @@ for (const version of [5, newestClusterVersion]) {
     },
   )
 }
+
+t.test('L2 multi-lock waiters that become ready together are granted in the order of their arrival', async (t) => {
+  const table = new Table()
+  table.hold({ lock: 'busy' })
+  table.send({
+    kind: 'pause',
+    name: '',
+    isPrefix: true,
+    durationMs: 1000,
+    reason: null,
+    owner: null,
+    at: 0,
+    submittedAt: table.state.time,
+  })
+  for (const [lock = '', other = ''] of [
+    ['b', 'busy'],
+    ['c', 'd'],
+    ['b', 'a'],
+  ])
+    table.acquire({ lock, others: [other], waitMs: 60_000 })
+  table.at(1000)
+  t.same([table.holder('c'), table.holder('b')], [2, 4])
+})
+
+t.test('a new request with the id of an old multi-lock request does not adopt its remaining lock', async (t) => {
+  const table = new Table()
+  const old = table.hold({ requestId: 'reused', others: ['y'], ttlMs: 600_000 })
+  table.release(old.token)
+  table.at(100_000)
+  table.hold({ requestId: 'reused' })
+  table.cancel('reused')
+  t.same([table.holder('x'), table.holder('y')], [null, old.token + 1])
+})

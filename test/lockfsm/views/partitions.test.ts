@@ -175,7 +175,7 @@ t.test(
     const worker = table.join({ ...threeNumbers, partitions: 1 })
     table.close(table.join(threeNumbers))
     table.hold({ session: table.open(), lock: 'orders/workers/s-999' })
-    table.hold({ lock: 'orders/workers/s-998' })
+    table.hold({ lock: 'orders/workers/undefined' })
     table.hold({ lock: 'orders/workers/s-997', mode: 'shared' })
     t.match(table.view, { workers: [{ session: worker }], partitionCount: 1 })
     t.match(groupRequests(table.state, 'orders'), { members: [{ session: { id: worker } }], holders: [], waiters: [] })
