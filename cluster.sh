@@ -191,9 +191,14 @@ command_of() {
   else ps -o args= -p "$1" 2>/dev/null || true; fi
 }
 
+# Prints the data directories whose Raft logs are open in the given directories of file descriptors.
+open_directories_in() {
+  QUOTING_STYLE=literal ls -l "$@" 2>/dev/null | sed -n 's|.* -> \(/.*\)/log/LOCK$|\1|p' || true
+}
+
 # Prints the data directory whose Raft log a process has open, under its current name. Prints nothing if that is unknown.
 open_directory_of() {
-  if [[ -d /proc/self ]]; then QUOTING_STYLE=literal ls -l "/proc/$1/fd" 2>/dev/null | sed -n 's|.* -> \(/.*\)/log/LOCK$|\1|p' || true
+  if [[ -d /proc/self ]]; then open_directories_in "/proc/$1/fd"
   else lsof -b -n -P -Fn -p "$1" 2>/dev/null | sed -n 's|^n\(/.*\)/log/LOCK$|\1|p' || true; fi
 }
 
@@ -255,8 +260,23 @@ is_log_locked() {
   [[ -f $dir/n$1.log ]] && command -v flock >/dev/null && ! flock -s -n 0 <"$dir/n$1.log"
 }
 
+# Whether any visible process has the Raft log of node N open. This reveals a node that was started by hand.
+is_data_open() {
+  local opened
+  if [[ ! -d /proc/self ]]; then
+    lsof -t "$dir/n$1/log/LOCK" &>/dev/null
+    return
+  fi
+  while IFS= read -r opened; do
+    [[ $opened -ef $dir/n$1 ]] && return 0
+  done <<<"$(open_directories_in /proc/[0-9]*/fd)"
+  return 1
+}
+
+is_in_use() { is_log_locked "$1" || is_data_open "$1"; }
+
 # Whether node N runs, even where this script cannot signal it.
-is_up() { is_running "$1" || is_log_locked "$1"; }
+is_up() { is_running "$1" || is_in_use "$1"; }
 
 # Prints the status code of GET PATH at PORT, or nothing if there is no response. Bash cannot speak TLS, and starting
 # Node.js is slow, so a secure port is first probed without TLS.
@@ -393,8 +413,9 @@ signal_node() {
   if pid=$(pid_of "$n"); then end_process "$signal" "$pid" "$n"; fi
   # A process closes its files a moment after it has lost its command line.
   deadline=$((SECONDS + 5))
-  while is_log_locked "$n"; do
-    ((SECONDS < deadline)) || fail "n$n is still running, but its process is not visible here. Stop it where it was started"
+  while is_in_use "$n"; do
+    ((SECONDS < deadline)) ||
+      fail "n$n is still running, but this script did not start it or cannot see its process. Stop it where it was started"
     sleep 0.05
   done
   rm -f "$dir/n$n.pid"

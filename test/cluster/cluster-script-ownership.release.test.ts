@@ -6,8 +6,9 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
 import { isAlive } from '../support/processes/command-line.ts'
+import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call } from '../support/processes/http-client.ts'
-import { freePortRange } from '../support/processes/process-cluster.ts'
+import { freePortRange, until } from '../support/processes/process-cluster.ts'
 import { occupy, prepareScript, script } from './cluster-script.ts'
 
 t.setTimeout(900_000)
@@ -132,5 +133,23 @@ t.test('if a node runs in another PID namespace, status shows it, and down and w
   for (const verb of ['down', 'wipe'])
     t.match(run(verb), { status: 1, stdout: /^$/, stderr: /n1 is still running/ }, verb)
   t.ok(isAlive(pid))
+  t.ok(existsSync(join(folder, 'n1/log')))
+})
+
+t.test('if a node was started by hand, status shows it, and down and wipe fail', async (t) => {
+  const { folder, httpBase, peerBase, url, run, status } = await startCluster(t, 1)
+  await run('down')
+  const addresses = ['--members', `n1=127.0.0.1:${peerBase + 1}`, '--http', `127.0.0.1:${httpBase + 1}`]
+  const args = [join(root, 'build/src/main.js'), '--data', 'n1', '--id', 'n1', ...addresses]
+  const node = spawnForTest(process.execPath, args, { cwd: folder })
+  t.teardown(() => node.kill('SIGKILL'))
+  await until('the node is ready', async () => {
+    const response = await call(`${url(1)}/readyz`, { method: 'GET' }).catch(() => null)
+    return response?.status === 200
+  })
+  t.match((await status()).get('n1'), { role: 'leader' })
+  for (const verb of ['down', 'wipe'])
+    t.match(await run(verb), { code: 1, out: /^$/, err: /n1 is still running/ }, verb)
+  t.ok(isAlive(node.pid ?? -1))
   t.ok(existsSync(join(folder, 'n1/log')))
 })
