@@ -610,14 +610,13 @@ exclusively() {
 
 # Prints the status table, and succeeds even if the cluster has no quorum.
 status() {
-  local n
   if ((size == 0)); then
     say "no cluster in $dir. Run ./cluster.sh up to start one"
   elif any_running; then
     holdfast status || true
   else
-    say 'NODE  ROLE  ADDRESS'
-    for n in $nodes; do say "n$n    down  $(url "$n")"; done
+    # The CLI's advice to check the endpoints does not apply here.
+    holdfast status 2>/dev/null || true
     (need_running) || true
   fi
 }

@@ -42,3 +42,9 @@ t.test('a process that has inherited the PID of a node is not signaled', async (
   }
   t.ok(isAlive(other.pid ?? -1))
 })
+
+t.test('status prints its usual columns while all nodes are down', async (t) => {
+  const { run } = await prepareLeftover(t)
+  const header = /^NODE +ROLE +TERM +LEADER +COMMIT +APPLIED +LOG +ADDRESS +VERSION +MEMORY\n/
+  t.match(await run('status'), { code: 0, out: header, err: /^cluster\.sh: no node .* Run \.\/cluster\.sh up/ })
+})
