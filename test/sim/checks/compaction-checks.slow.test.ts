@@ -33,6 +33,7 @@ function settled(): { checks: CompactionChecks; b: Machine; covered: Index; last
   const checks = new CompactionChecks({
     frequency: everyEntry,
     committedAt: (index) => raftChecks.committedAt(index),
+    isCommittedBy: (term, index) => raftChecks.isCommittedBy(term, index),
     isTampered: () => false,
   })
   for (const entry of script.entries)

@@ -40,6 +40,8 @@ export class RaftChecks {
   readonly #logMatching = new invariants.LogMatching()
   /** The committed log, starting at index 1. Its entries must never change (7). */
   readonly #committed: Entry[] = []
+  /** For each of those entries, the term of the member that first applied it. It was committed in that term, or earlier. */
+  readonly #commitTerms: Term[] = []
   readonly #seen = new Map<NodeId, MemberState>()
   readonly #voterDisks = new VoterDisks()
 
@@ -56,6 +58,11 @@ export class RaftChecks {
   /** The committed entry at `index`, or null if there is none yet. */
   committedAt(index: Index): Entry | null {
     return this.#committed[index - 1] ?? null
+  }
+
+  /** §5.4.3: whether the entry at `index` was committed in `term` or earlier, so that every leader from then on has it. */
+  isCommittedBy(term: Term, index: Index): boolean {
+    return (this.#commitTerms[index - 1] ?? Infinity) <= term
   }
 
   /** Whether the machine has the disk that the committed configuration names for it. */
@@ -188,6 +195,7 @@ export class RaftChecks {
       if (committed === undefined) {
         assert(index === this.#committed.length + 1, () => `5: ${machine.id} applied entry ${index} with a gap`)
         this.#committed.push(entry)
+        this.#commitTerms.push(raft.currentTerm)
         this.#voterDisks.committed(entry)
         this.#committedSink(entry)
       } else {

@@ -2,6 +2,9 @@
 // previous process, or an earlier write completes.
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
+import { asIndex } from '../../../src/base/ids.ts'
+import { decodeFrame } from '../../../src/codec/frame.ts'
+import { termAt } from '../../../src/raft/log.ts'
 import type { ApiResponse } from '../machines/api.ts'
 import type { Machine } from '../machines/machine.ts'
 import { Script, someLock } from '../world/script.ts'
@@ -101,3 +104,51 @@ t.test('C11 a vote request waits for the write of its term, not only for the wri
   const terms = script.followers.map(({ disk }) => disk.durable().hardState.currentTerm)
   t.same(terms, [term, term], 'no other member has heard of the new term')
 })
+
+t.test(
+  '§5.4.2 a late append of a deposed leader can replace a copy of an entry that others have committed since',
+  async (t) => {
+    const script = settled(5)
+    const { network } = script.world
+    const first = script.leader
+    const laggard = script.follower
+    const logOf = (machine: Machine) => script.replicaOf(machine).core.raft.log
+    const messageIn = (bytes: Uint8Array) => {
+      const frame = decodeFrame(bytes)
+      return frame.kind === 'raft' ? frame.message : null
+    }
+
+    // The first leader's entry reaches only the laggard. The others elect a rival, whose own entry reaches no node yet.
+    const lateAppends: Uint8Array[] = []
+    const isInMinority = (node: string) => node === first.id || node === laggard.id
+    network.alter = (from, to, bytes) => {
+      const message = messageIn(bytes)
+      const isOfRival = message?.kind === 'appendEntries' && !isInMinority(from)
+      if (isOfRival && to === laggard.id) lateAppends.push(bytes.slice())
+      return isOfRival || (message !== null && isInMinority(from) !== isInMinority(to)) ? [] : [bytes]
+    }
+    const index = asIndex(logOf(first).lastIndex + 1)
+    script.acquire(first, { requestId: script.requestId() })
+    script.until(() => lateAppends.length > 0, 'the rival is elected')
+    const rival = script.leader
+    t.equal(termAt(logOf(laggard), index), termAt(logOf(first), index))
+
+    // The first leader is elected again, and commits its entry without the laggard and the rival.
+    const isAway = (node: string) => node === rival.id || node === laggard.id
+    network.alter = (from, to, bytes) => (messageIn(bytes) !== null && (isAway(from) || isAway(to)) ? [] : [bytes])
+    script.until(() => script.holder() !== null, 'the entry is committed')
+    const token = script.holder()
+
+    const separate = network.alter
+    network.alter = (from, to, bytes) => [
+      ...(from === rival.id && to === laggard.id ? lateAppends.splice(0) : []),
+      ...separate(from, to, bytes),
+    ]
+    const termOnDisk = () => laggard.disk.durable().entryAt(index)?.term
+    script.until(() => termOnDisk() === termAt(logOf(rival), index), "the rival's entry replaces the laggard's copy")
+
+    network.alter = (_from, _to, bytes) => [bytes]
+    script.until(() => script.isSettled, 'all nodes follow the first leader')
+    t.equal(script.read(laggard), token)
+  },
+)

@@ -177,6 +177,7 @@ export class World {
     this.#compactionChecks = new CompactionChecks({
       frequency,
       committedAt: (index) => this.raftChecks.committedAt(index),
+      isCommittedBy: (term, index) => this.raftChecks.isCommittedBy(term, index),
       isTampered: ({ id }) => this.tampered.has(id),
     })
     this.#timeChecks = new TimeChecks(() => this.timeline.now, scenario.clocks === 'good')
