@@ -84,10 +84,22 @@ dir=$(canonical_path "$dir")
 size=0 http_base=${HOLDFAST_HTTP_BASE:-7100} peer_base=${HOLDFAST_PEER_BASE:-7200}
 [[ ! -f $dir/cluster ]] || read -r size http_base peer_base <"$dir/cluster"
 
+# Whether the cluster has ever started. After a port conflict, release 1.2.0 left a directory in which it has not.
+is_bootstrapped() {
+  local file
+  for file in "$dir"/n[1-9]/founding; do [[ -f $file ]] && return 0; done
+  return 1
+}
+
 need_saved_ports() {
-  [[ ${HOLDFAST_HTTP_BASE:-$http_base} == "$http_base" && ${HOLDFAST_PEER_BASE:-$peer_base} == "$peer_base" ]] ||
-    fail "the cluster in $dir uses base ports $http_base and $peer_base. Unset HOLDFAST_HTTP_BASE and HOLDFAST_PEER_BASE.
-To use other ports, first run ./cluster.sh wipe, which deletes the cluster's data"
+  [[ ${HOLDFAST_HTTP_BASE:-$http_base} != "$http_base" || ${HOLDFAST_PEER_BASE:-$peer_base} != "$peer_base" ]] || return 0
+  local advice='To use other ports, first run ./cluster.sh wipe'
+  if is_bootstrapped; then
+    advice="For a second cluster, set HOLDFAST_FOLDER to another directory.
+$advice without these variables, which deletes the cluster's data"
+  fi
+  fail "the cluster in $dir uses base ports $http_base and $peer_base. Unset HOLDFAST_HTTP_BASE and HOLDFAST_PEER_BASE.
+$advice"
 }
 
 # The base ports for Redis and Sentinel, which `up --redis` saves. They are empty while these ports are off.
@@ -665,7 +677,8 @@ add() {
     say "n$n is already a member"
     return
   fi
-  need_running
+  # This is the CLI's exit code for a cluster that cannot be reached.
+  (need_running) || exit 115
   holdfast members ls >/dev/null
   is_running "$n" || check_ports "$n"
   with_node "$n" start_node
@@ -776,8 +789,9 @@ verb=${1:-}
 [[ -z $wants_secure$wants_redis || $verb == up || $verb == restore ]] ||
   fail '--secure and --redis can be used only with up or restore'
 case $verb in
-  # These commands must also work with the variables that a user has set after a port conflict.
-  down | wipe | help | --help | -h) ;;
+  help | --help | -h) ;;
+  # Other ports usually mean that another cluster was meant. But a user also sets them after a port conflict.
+  down | wipe) ! is_bootstrapped || need_saved_ports ;;
   *) need_saved_ports ;;
 esac
 case $verb in

@@ -20,8 +20,8 @@ async function prepareLeftover(t: Test) {
 t.test('no command calls the program that has the port of a stopped node, and wipe works beside it', async (t) => {
   const { folder, httpBase, run, runWith, status } = await prepareLeftover(t)
   const requests = await occupy(t, httpBase + 1)
-  for (const verb of ['remove 3', 'add 4', 'backup file'])
-    t.match(await run(...verb.split(' ')), { code: 1, err: /no node of the cluster in .* is running/ }, verb)
+  for (const [verb, code] of Object.entries({ 'remove 3': 1, 'add 4': 115, 'backup file': 1 }))
+    t.match(await run(...verb.split(' ')), { code, err: /no node of the cluster in .* is running/ }, verb)
   const roles = [...(await status()).values()].map(({ role }) => role)
   t.same(roles, ['down', 'down', 'down'])
 
@@ -30,6 +30,21 @@ t.test('no command calls the program that has the port of a stopped node, and wi
   t.match(await runWith({ variables }, 'wipe'), { code: 0 })
   t.notOk(existsSync(folder))
   t.same(requests, [])
+})
+
+t.test('with other base ports than the saved ones, down and wipe leave a bootstrapped cluster alone', async (t) => {
+  const { folder, httpBase, runWith } = await prepareLeftover(t)
+  const bootstrapFile = join(folder, 'n2/founding')
+  mkdirSync(join(folder, 'n2'))
+  writeFileSync(bootstrapFile, '')
+  const variables = { HOLDFAST_HTTP_BASE: String(httpBase + 10) }
+  for (const verb of ['up', 'down', 'wipe'])
+    t.match(
+      await runWith({ variables }, verb),
+      { code: 1, err: /second cluster, set HOLDFAST_FOLDER.*without these variables/s },
+      verb,
+    )
+  t.ok(existsSync(bootstrapFile))
 })
 
 t.test('a process that has inherited the PID of a node is not signaled', async (t) => {
