@@ -14,11 +14,9 @@ export async function writeCredentials(identities: AccessFile['identities']) {
   }
   const ca = await authority()
   const own = await certificate(ca, ['n1', 'n2', 'n3', '127.0.0.1'])
-  const [caFile, cert, privateKey] = [
-    write('ca', ca.certificate),
-    write('cert', own.certificate),
-    write('key', own.key),
-  ]
+  const caFile = write('ca', ca.certificate)
+  const cert = write('cert', own.certificate)
+  const privateKey = write('key', own.key)
   const ports = ['http', 'peer'].flatMap((port) => [`--${port}-cert`, cert, `--${port}-key`, privateKey])
   const accessFile = write('access', JSON.stringify({ identities }))
   // Plain HTTP stays enabled only for the benchmark's own health checks.

@@ -44,7 +44,8 @@ async function measureHeld({ locks, sessions, loadSeconds }: MillionOptions, col
     await addPauses(cluster, collector, `while ${size} locks are taken`)
     const after = await memoryOf(cluster)
     for (const [number, node] of cluster.nodes.entries()) {
-      const [now, then] = [after[number], before[number]]
+      const now = after[number]
+      const then = before[number]
       if (now === undefined || then === undefined) continue
       collector.add(`${size} locks held in ${sessions} sessions, per node`, {
         'resident memory': [now.resident.nowMiB, 'MiB'],

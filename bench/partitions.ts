@@ -35,7 +35,8 @@ export async function measurePartitions({ rounds }: Settings, collector: Collect
     return isBalanced && counts.reduce((a, b) => a + b) === partitionCount && performance.now() - lastStartAt > 1000
   }
   const measure = async (name: string, change: () => unknown): Promise<void> => {
-    const [from, cpuBefore] = [performance.now(), process.cpuUsage()]
+    const from = performance.now()
+    const cpuBefore = process.cpuUsage()
     starts = 0
     await change()
     while (!isSettled()) {

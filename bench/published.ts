@@ -69,8 +69,10 @@ export function blocksOf(section: Section, report: Report): Blocks {
 /** Returns the page with these blocks replaced. Throws if it lacks the markers of one. */
 export function withBlocks(page: string, blocks: Blocks): string {
   return Object.entries(blocks).reduce((text, [name, block]) => {
-    const [start, end] = [`<!-- ${name} -->`, `<!-- /${name} -->`]
-    const [from, to] = [text.indexOf(start), text.indexOf(end)]
+    const start = `<!-- ${name} -->`
+    const end = `<!-- /${name} -->`
+    const from = text.indexOf(start)
+    const to = text.indexOf(end)
     if (from < 0 || to < from) throw new Error(`the page lacks the markers ${start} and ${end}`)
     return `${text.slice(0, from)}${start}\n\n${block}\n\n${text.slice(to)}`
   }, page)

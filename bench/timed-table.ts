@@ -69,7 +69,8 @@ export class TimedTable {
   }
 
   timed<Value>(work: () => Value): Value {
-    const [from, cpu] = [performance.now(), threadCpuMs()]
+    const from = performance.now()
+    const cpu = threadCpuMs()
     const value = work()
     this.#spans.push({ from, wallMs: performance.now() - from, cpuMs: threadCpuMs() - cpu })
     return value
@@ -84,7 +85,8 @@ export class TimedTable {
     await setImmediate()
     const pauses = observer.takeRecords()
     observer.disconnect()
-    let [longestMs, longestWithGcMs] = [0, 0]
+    let longestMs = 0
+    let longestWithGcMs = 0
     for (const { from, wallMs, cpuMs } of this.#spans) {
       const within = pauses.filter(({ startTime }) => startTime >= from && startTime < from + wallMs)
       const gcMs = within.reduce((sum, { duration }) => sum + duration, 0)

@@ -12,7 +12,8 @@ export interface BystanderReport {
 }
 
 const ttlsMs = [3000, 5000, 5000, 5000, 10_000]
-const [callEveryMs, retryMs] = [250, 100]
+const callEveryMs = 250
+const retryMs = 100
 
 const target: Pick<LeaseOptions, 'system' | 'address'> = workerData
 const open = (ttlMs: number): Promise<Lease> => openLease({ ...target, ttlMs, isPipelined: false })
@@ -25,7 +26,8 @@ async function untilSuccess(attempt: () => Promise<boolean>): Promise<void> {
 async function hold(ttlMs: number, position: number): Promise<() => boolean> {
   const lease = await open(ttlMs)
   await untilSuccess(lease.prepareAcquire([`held-${position}`]))
-  let [deadline, wasLost] = [Infinity, false]
+  let deadline = Infinity
+  let wasLost = false
   const isLost = (): boolean => (wasLost ||= performance.now() > deadline)
   const renew = async (): Promise<boolean> => {
     const sentAt = performance.now()
@@ -42,7 +44,8 @@ async function hold(ttlMs: number, position: number): Promise<() => boolean> {
 
 const leases = await Promise.all(ttlsMs.map(hold))
 const caller = await open(600_000)
-let [slowestMs, calledAt] = [0, Infinity]
+let slowestMs = 0
+let calledAt = Infinity
 void (async () => {
   for (let count = 0; ; count++, await sleep(callEveryMs)) {
     calledAt = performance.now()

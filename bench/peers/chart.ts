@@ -96,7 +96,8 @@ function drawGroup({ title, rows }: Group): string {
   const mostPairs = Math.max(...rows.map(({ pairs }) => pairs))
   const longestP99 = Math.max(...rows.map(({ p99 }) => p99))
   const drawn = rows.map(({ system, pairs, p50, p99 }, index) => {
-    const [pairsLength, p99Length] = [lengthOf(pairs / mostPairs), lengthOf(p99 / longestP99)]
+    const pairsLength = lengthOf(pairs / mostPairs)
+    const p99Length = lengthOf(p99 / longestP99)
     return [
       `<g class="${system === 'Holdfast' ? 'ours' : 'peer'}" transform="translate(0 ${index * rowHeight + 9})">`,
       text(system, { x: column.system, y: 15 }),

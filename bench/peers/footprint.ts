@@ -94,7 +94,9 @@ export async function fill(system: ReplicatedSystem, locks: number, progress: { 
  * acquired while the follower is down, so the follower must load its data, rejoin the cluster and catch up first.
  */
 export async function measureRestart(system: ReplicatedSystem): Promise<Figures> {
-  const [follower, opened, lock] = [await system.follower(), await system.openSessions(1), newLockName()]
+  const follower = await system.follower()
+  const opened = await system.openSessions(1)
+  const lock = newLockName()
   await follower.stop()
   try {
     for (const session of opened) await session.acquire(lock).finally(() => session.disconnect())

@@ -81,7 +81,9 @@ export class GrpcConnection {
   }
 
   #onFrame(bytes: Buffer): void {
-    const [type, flags, stream] = [bytes[3], bytes[4] ?? 0, bytes.readUInt32BE(5)]
+    const type = bytes[3]
+    const flags = bytes[4] ?? 0
+    const stream = bytes.readUInt32BE(5)
     const call = this.#calls.get(stream)
     if (type === frame.data && call !== undefined) call.message = Buffer.from(bytes.subarray(headBytes + 5))
     if (type === frame.settings && (flags & flag.ack) === 0) this.#acknowledge(frame.settings, Buffer.alloc(0))

@@ -67,7 +67,8 @@ export async function measureFixedRate(system: System, load: Load & { perSecond:
   const previous = group.clients.map(() => Promise.resolve())
   let started = 0
   const stop = pace(load.perSecond, (dueAt) => {
-    const [caller, turn] = [started % load.clients, Math.floor(started++ / load.clients)]
+    const caller = started % load.clients
+    const turn = Math.floor(started++ / load.clients)
     const run = async (): Promise<void> => {
       await previous[caller]
       await group.clients[caller]?.pair(turn)

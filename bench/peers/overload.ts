@@ -29,7 +29,8 @@ const peerEvery = 5
 const holdersEvery = 2
 /** ZooKeeper's listen backlog is 50. */
 const connectionsAtOnce = 40
-const [burstMaxMs, afterBurstMs] = [15_000, 1500]
+const burstMaxMs = 15_000
+const afterBurstMs = 1500
 
 export async function measureOverload(settings: Settings, collector: Collector): Promise<void> {
   await measureThinBursts(settings, collector)

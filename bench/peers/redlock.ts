@@ -105,7 +105,8 @@ class RedlockClient implements LockingClient {
   constructor(prefix: string, index: number, connections: readonly RedisConnection[]) {
     this.#connections = connections
     this.#requests = Array.from({ length: locksOfClient }, (_, lock) => {
-      const [key, value] = [ownLock(prefix, index, lock), `bench-0123456789abcdef-${index}`]
+      const key = ownLock(prefix, index, lock)
+      const value = `bench-0123456789abcdef-${index}`
       return {
         take: command('SET', key, value, 'NX', 'PX', '30000'),
         giveBack: command('EVALSHA', scriptHash, '1', key, value),
@@ -123,7 +124,8 @@ class RedlockClient implements LockingClient {
   /** Sends the request to all servers, and waits until a majority has accepted or rejected it. */
   #atMajority(request: string, yes: string): Promise<void> {
     return new Promise((resolve, reject) => {
-      let [agreed, refused] = [0, 0]
+      let agreed = 0
+      let refused = 0
       for (const connection of this.#connections)
         void connection.call(request).then(
           (response) => {

@@ -8,7 +8,9 @@ import { SlowLinks } from './slow-links.ts'
 import type { Contender, ReplicatedSystem } from './system.ts'
 
 const faults = ['Throttled', 'Slow links'] as const
-const [stoppedMs, runningMs, roundTripMs] = [320, 80, 600]
+const stoppedMs = 320
+const runningMs = 80
+const roundTripMs = 600
 const recoverySeconds = 15
 const warmUpSeconds = { jitCompiled: 12, native: 2 }
 

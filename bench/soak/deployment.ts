@@ -40,7 +40,8 @@ function retentionFlags(rate: number): string[] {
 
 /** `rate` is the number of scenarios per second that the cluster will serve. */
 export async function deploy(rate: number): Promise<Deployment> {
-  const [{ key: appKey, ...appHash }, { key: operatorKey, ...operatorHash }] = [createKey(), createKey()]
+  const { key: appKey, ...appHash } = createKey()
+  const { key: operatorKey, ...operatorHash } = createKey()
   const { tlsFlags, accessFile, caFile } = await writeCredentials({
     app: { hold: ['app/'], keys: [appHash] },
     operator: { administer: true, keys: [operatorHash] },
@@ -73,7 +74,9 @@ export async function deploy(rate: number): Promise<Deployment> {
     return response
   }
 
-  const [app, operator, redis] = [connect(), connect(operatorKey), connectRedis()]
+  const app = connect()
+  const operator = connect(operatorKey)
+  const redis = connectRedis()
   async function close(): Promise<void> {
     redis.disconnect()
     await Promise.all([app.close(), operator.close()])

@@ -18,6 +18,8 @@ export function growthOf(series: readonly number[], tolerance: number): Growth |
   const length = series.length / 3
   if (length < thirdLengthMin) return null
   const minimumOf = (third: number) => Math.min(...series.slice(third * length, (third + 1) * length))
-  const [first, second, third] = [minimumOf(0), minimumOf(1), minimumOf(2)]
+  const first = minimumOf(0)
+  const second = minimumOf(1)
+  const third = minimumOf(2)
   return { minima: [first, second, third], isGrowing: second - first > tolerance && third - second > tolerance }
 }

@@ -36,7 +36,8 @@ export async function stallRepeatedly(job, { seed, everySeconds }, signal) {
  * suspended job. A process that the test itself has stopped stays stopped.
  */
 async function stall(job) {
-  const [seen, stopped] = [new Set(), []]
+  const seen = new Set()
+  const stopped = []
   stalled.add(stopped)
   for (let generation = rootsOf(job); generation.length > 0;) {
     for (const pid of generation) {

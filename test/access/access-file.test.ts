@@ -193,7 +193,8 @@ t.test('an edit of the file is reported as ineffective once the identities are r
   const write = (identities: object) => writeFileSync(file, JSON.stringify({ identities }))
   write({ ann: { hold: ['a/'] } })
   const reloading = await ReloadingAccess.open({ file, mode: 'require', now: Date.now, report: () => {} })
-  const [{ access }, [source]] = [reloading, reloading.sources]
+  const { access } = reloading
+  const [source] = reloading.sources
   access.adopt({ identities: { bob: { limit: 5 } } }, 1, 'cluster')
   t.has(source?.sharedSettings[0], { setting: 'access_file', value: 'replicated' })
   for (const [identities, isReported] of [

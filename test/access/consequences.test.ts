@@ -14,11 +14,9 @@ import { runCount } from '../support/run-count.ts'
 const now = Date.UTC(2030, 0)
 const names = ['ann', 'constructor']
 const locks = ['a', 'ab', 'a/', 'a/x', 'a/xy', 'a/x/1', 'a/z', 'b', 'c']
-const [urls, audiences, subjects] = [
-  ['https://i', 'https://i/'],
-  ['holdfast', 'other'],
-  ['s', 'u'],
-] as const
+const urls = ['https://i', 'https://i/'] as const
+const audiences = ['holdfast', 'other'] as const
+const subjects = ['s', 'u'] as const
 const first = createKey()
 const keys = [first, createKey(), createKey((size) => (size === 6 ? Buffer.from(first.id, 'hex') : Buffer.alloc(size)))]
 
@@ -57,13 +55,15 @@ const documents = fc
   })
 /** Half of the changes leave the identities as they are, and replace only the issuer. */
 const changes = fc.tuple(documents, documents, fc.boolean()).map(([before, other, isSmall]) => {
-  const [[alias], [issuer]] = [Object.keys(before.issuers ?? {}), Object.values(other.issuers ?? {})]
+  const [alias] = Object.keys(before.issuers ?? {})
+  const [issuer] = Object.values(other.issuers ?? {})
   return { before, after: isSmall && alias && issuer ? { ...before, issuers: { [alias]: issuer } } : other }
 })
 
 /** Everything that is allowed, as decided by the code that authorizes calls. */
 function factsOf(file: AccessFile): ReadonlySet<string> {
-  const [policy, facts] = [new Policy(file), new Set<string>()]
+  const policy = new Policy(file)
+  const facts = new Set<string>()
   for (const name of names) {
     const identity = policy.findByName(name)
     if (identity === null) continue
@@ -113,7 +113,9 @@ t.test('the reported consequences equal the difference in what callers may do', 
   const beyond = (own: ReadonlySet<string>, other: ReadonlySet<string>) =>
     [...own].filter((fact) => !other.has(fact)).map((fact) => fact.replace(/ [0-9a-f]{64}$/, ''))
   const property = fc.property(changes, (change) => {
-    const [before, after, report] = [factsOf(change.before), factsOf(change.after), consequencesOf(change, now)]
+    const before = factsOf(change.before)
+    const after = factsOf(change.after)
+    const report = consequencesOf(change, now)
     const real = JSON.stringify([beyond(after, before).toSorted(), beyond(before, after).toSorted()])
     const reported = JSON.stringify([
       reportedFacts(report, 'gained').toSorted(),

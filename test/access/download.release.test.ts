@@ -52,7 +52,8 @@ function proxying(server: Server): Server {
     return near.pipe(far).pipe(near)
   })
 }
-const [proxy, tlsProxy] = [await listen(proxying(createHttpServer())), await listen(proxying(createHttpsServer(tls)))]
+const proxy = await listen(proxying(createHttpServer()))
+const tlsProxy = await listen(proxying(createHttpsServer(tls)))
 
 /** Downloads from each host with its variables, and returns the texts or the error messages. */
 async function downloads(...cases: readonly (readonly [host: string, variables: object])[]): Promise<string[]> {

@@ -87,7 +87,8 @@ t.test('on an open connection a JWT stops working when it expires or its issuer 
 t.test(
   'issuer keys are discovered, rotated and kept during an outage; unknown key IDs do not flood the issuer',
   async (t) => {
-    const [one, two] = [await signer('one'), await signer('two')]
+    const one = await signer('one')
+    const two = await signer('two')
     let keySet: string | null = null
     let asked = 0
     const server = createServer(({ url }, answer) => {
@@ -156,7 +157,9 @@ t.test('on an open connection a JWT survives any change of its issuer entry that
 })
 
 t.test('during a key rotation, a JWT without a key ID is checked against every key', async (t) => {
-  const [old, next, foreign] = [await signer(undefined), await signer(undefined), await signer(undefined)]
+  const old = await signer(undefined)
+  const next = await signer(undefined)
+  const foreign = await signer(undefined)
   const both = JSON.stringify({ keys: [old, next].flatMap(({ keySet }) => JSON.parse(keySet).keys) })
   const { using } = await trusting(t, { issuer: claims.iss, keys: join(t.testdir({ both }), 'both') })
   const read = async (token: Promise<string>) => using(await token).get('/v1/locks/x')
@@ -185,7 +188,8 @@ t.test('at most 1,000 JWTs wait for their verification', async (t) => {
   const { keySet, sign } = await signer('one')
   const jwts = new JwtVerifier({ directory: t.testdir({ keySet }), now: () => startS * 1000, report: () => {} })
   jwts.trust({ k8s: { issuer: claims.iss, audience: 'holdfast', keys: 'keySet' } })
-  const [valid, forged] = [await sign(), new UnsecuredJWT(claims).encode()]
+  const valid = await sign()
+  const forged = new UnsecuredJWT(claims).encode()
   await jwts.refreshKeys()
   const flood = Array.from({ length: 1000 }, async () => jwts.verifyCached(forged))
   t.has(await jwts.verifyCached(valid), { kind: 'unchecked' })

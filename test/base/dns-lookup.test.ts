@@ -30,7 +30,8 @@ t.test('a lookup continues when its connection is aborted, and later connections
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
   const names = new Names()
-  const [first, second] = [names.dial(port), names.dial(port)]
+  const first = names.dial(port)
+  const second = names.dial(port)
   first.destroy()
   names.answer(here)
   await once(second, 'connect')

@@ -10,7 +10,8 @@ import { defaultRaftOptions } from '../../src/raft/options.ts'
 const { heartbeatMs, electionTimeoutMinMs, electionTimeoutMaxMs } = defaultRaftOptions
 const { noLeaderAfterMs, attemptMaxMs, stalledAfterMs, listenersCutOffAfterMs } = timeouts
 /** The bounds of L4. */
-const [roundTripMs, recoveryMs] = [600, 15_000]
+const roundTripMs = 600
+const recoveryMs = 15_000
 
 const orders: Record<string, readonly [shorterMs: number, longerMs: number]> = {
   'an idle leader loses no cluster time': [heartbeatMs, stepMaxMs],

@@ -4,7 +4,8 @@ import { TransientMap, TransientSet } from '../../src/base/transient.ts'
 
 t.test('a TransientMap has the same entries in the same order as a Map, however often it is copied', async (t) => {
   const steps = fc.sample(fc.tuple(fc.boolean(), fc.nat(40)), { numRuns: 10_000 })
-  const [transient, model] = [new TransientMap(), new Map()]
+  const transient = new TransientMap()
+  const model = new Map()
   const differing = steps.findIndex(([isSet, key], step) => {
     for (const map of [transient, model]) {
       if (isSet) map.set(key, step)

@@ -57,7 +57,8 @@ function tokensOutOfOrder(history: readonly Grant[]): string[] {
       found.push(`S2: ${token} was given to ${requests.get(token)} and ${requestId}`)
     requests.set(token, requestId)
   }
-  let [greatest, position] = [0, 0]
+  let greatest = 0
+  let position = 0
   const answered = history.toSorted((a, b) => a.answeredAt - b.answeredAt)
   for (const { sentAt, token } of history.toSorted((a, b) => a.sentAt - b.sentAt)) {
     for (; (answered[position]?.answeredAt ?? Infinity) < sentAt; position++)

@@ -79,7 +79,8 @@ export const processFaults: readonly Fault[] = [
   {
     name: 'leadership is handed over',
     async inject(context) {
-      const [from, to] = [context.leader(), context.random.pick(context.members)]
+      const from = context.leader()
+      const to = context.random.pick(context.members)
       context.describe(`leadership is to move from ${from.id} to ${to.id}`)
       // The leadership transfer is allowed to fail, because other faults may be active.
       await call(`${from.node.url}/v1/cluster/transfer`, { body: { to: to.id }, timeoutMs: 10_000 }).catch(() => {})

@@ -128,7 +128,8 @@ async function executeRound(plan: RoundPlan, notes: RoundLog): Promise<void> {
 }
 
 async function redisPortsOf({ place: { host = '127.0.0.1' } }: ClusterNode) {
-  const [redis, port] = [await freePort(), await freePort()]
+  const redis = await freePort()
+  const port = await freePort()
   const ports = { redis: `${host}:${redis}`, sentinel: `${host}:${port}` }
   // By default these ports are announced with the host of the HTTP address, which here is the far side's proxy.
   const flags = { ...ports, 'redis-advertise': ports.redis, 'sentinel-advertise': ports.sentinel }

@@ -32,7 +32,8 @@ t.test('dev runs one node and prints a command that takes the first lock', async
 })
 
 t.test('dev --redis serves Redis clients, and only then loads the Redis front end and Lua', async (t) => {
-  const [port, redisPort] = [await freePort(), await freePort()]
+  const port = await freePort()
+  const redisPort = await freePort()
   /** Runs a node until `use` is done. V8's coverage report lists every module of the bundle that has run, as a function. */
   async function modulesOf(flags: readonly string[], use: (out: string) => Promise<void>): Promise<string> {
     const reports = temporaryDirectory(t)

@@ -5,7 +5,8 @@ import { findCommand } from '../../src/cli/supervise/find-command.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const folder = temporaryDirectory(t)
-const [first, second] = [join(folder, 'first'), join(folder, 'second')]
+const first = join(folder, 'first')
+const second = join(folder, 'second')
 const path = `${first}:${second}:/does/not/exist`
 for (const place of [first, second]) mkdirSync(place)
 

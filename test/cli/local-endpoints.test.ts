@@ -23,7 +23,8 @@ t.test('the CLI knows the default port of a node', async (t) => {
 })
 
 t.test('the CLI uses a single node only if no member of the local cluster is running', async (t) => {
-  const [node, member] = [await listen(t), await listen(t)]
+  const node = await listen(t)
+  const member = await listen(t)
   t.same(await findLocalEndpoints({ cluster: [closed, closed], node }), urls(node))
   t.same(await findLocalEndpoints({ cluster: [closed, member], node }), urls(closed, member))
   t.same(await findLocalEndpoints({ cluster: [closed, closed], node: closed }), urls(closed, closed))

@@ -137,7 +137,8 @@ t.test(
   concurrent(),
   async (t) => {
     const directory = temporaryDirectory(t)
-    const [file, parent] = [join(directory, 'command'), join(directory, 'parent')]
+    const file = join(directory, 'command')
+    const parent = join(directory, 'parent')
     const inner = [process.execPath, program, 'run', ...longTtl, 'inner', '--']
     const command = ['bash', '-c', `echo $PPID > ${parent}; echo $$ > ${file}; trap '' TERM; exec sleep 600`]
     const run = start(t, ['run', ...longTtl, 'outer', '--', ...inner, ...command], { HOLDFAST_ENDPOINTS: url })

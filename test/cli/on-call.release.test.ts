@@ -69,7 +69,8 @@ t.test('partitions shows why a partition fails, and a group stays until it is re
 
 t.test('deadlocks, show and top point out two owners that wait for each other', async (t) => {
   const { cluster, run } = await clusterFor(t)
-  const [a, b] = [cluster.client({ owner: 'web-1' }), cluster.client({ owner: 'web-2' })]
+  const a = cluster.client({ owner: 'web-1' })
+  const b = cluster.client({ owner: 'web-2' })
   await Promise.all([a.acquire('accounts/17'), b.acquire('accounts/42')])
   t.equal((await run('deadlocks')).out, 'no deadlock is suspected\n')
   a.acquire('accounts/42', { waitMs: 60_000 }).catch(() => {})
@@ -87,7 +88,8 @@ t.test('deadlocks, show and top point out two owners that wait for each other', 
 
 t.test('deadlocks names the writer behind which a reader waits for its own lock', async (t) => {
   const { cluster, run } = await clusterFor(t)
-  const [a, b] = [cluster.client({ owner: 'web-1', onTrouble() {} }), cluster.client({ owner: 'web-2' })]
+  const a = cluster.client({ owner: 'web-1', onTrouble() {} })
+  const b = cluster.client({ owner: 'web-2' })
   await a.acquire('config', { mode: 'shared' })
   b.acquire('config', { waitMs: Infinity }).catch(() => {})
   await cluster.advance(1000)

@@ -239,7 +239,8 @@ t.test('the zsh completion covers every command', async (t) => {
 })
 
 t.test('serve runs a node, with the flags, signals and exit codes of a node', async (t) => {
-  const [http, peer] = [await freePort(), await freePort()]
+  const http = await freePort()
+  const peer = await freePort()
   const node = ['--id', 'n1', '--members', `n1=127.0.0.1:${peer}`, '--http', `127.0.0.1:${http}`]
   const served = start(t, ['serve', ...node, '--data', temporaryDirectory(t), '--log-level', 'silent'])
   await until(

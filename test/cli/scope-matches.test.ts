@@ -13,11 +13,9 @@ t.teardown(async () => {
 })
 // A stall of the machine must not end a read, so the short timeout of a hint is dropped.
 const { operations } = connection
-const [locks, jobs, get] = [
-  operations.locks.bind(operations),
-  operations.jobs.bind(operations),
-  operations.get.bind(operations),
-]
+const locks = operations.locks.bind(operations)
+const jobs = operations.jobs.bind(operations)
+const get = operations.get.bind(operations)
 operations.locks = (page) => locks(page)
 operations.jobs = (page) => jobs(page)
 operations.get = (path) => get(path)

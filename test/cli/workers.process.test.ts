@@ -16,7 +16,8 @@ const here = environmentFor(...cluster.endpoints)
 t.test(
   'a partition moves only after its command has cleaned up, and no process survives a killed worker',
   async (t) => {
-    const [log, gate] = [join(directory, 'log'), join(directory, 'gate')]
+    const log = join(directory, 'log')
+    const gate = join(directory, 'gate')
     const script = `trap 'echo stopping; until [ -e ${gate} ]; do sleep 0.05; done; echo "end $HOLDFAST_PARTITION" >>${log}; exit' TERM
     trap 'echo reloaded' USR1
     sleep 600 & echo "begin $HOLDFAST_PARTITION" >>${log}; echo "child $!"; while :; do wait; done`

@@ -15,7 +15,8 @@ const program = `
 import { LockClient } from 'holdfast/client'
 const client = new LockClient({ endpoints: [process.argv[2]], ttlMs: 18_000 })
 client.acquire(process.argv[1]).then(async (lock) => {
-  let [leastMs, leftMs] = [Infinity, Infinity]
+  let leastMs = Infinity
+  let leftMs = Infinity
   while (leftMs > 0 && leftMs <= leastMs + 1000) {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
     leftMs = lock.remainingMs()

@@ -32,7 +32,8 @@ t.test('listLocks() fetches pages on demand, and throws instead of ending early'
   t.same(await namesIn(client.listLocks('many/')), many)
 
   const abort = new AbortController()
-  const [aborted, closed] = [client.listLocks('many/', { signal: abort.signal }), client.listLocks('many/')]
+  const aborted = client.listLocks('many/', { signal: abort.signal })
+  const closed = client.listLocks('many/')
   const before = sent.length
   await Promise.all([aborted.next(), closed.next()])
   t.equal(sent.length - before, 2, 'each has fetched one page')

@@ -77,7 +77,8 @@ t.test(
 
 t.test('a request that waits while the cluster is replaced is granted by the new one', async (t) => {
   const { url, currentUrl, former, current, replace } = await startReplacedCluster(t)
-  const [client, rival] = [connect(t, url), connect(t, currentUrl)]
+  const client = connect(t, url)
+  const rival = connect(t, currentUrl)
   await client.acquire('x')
   const held = await rival.acquire('x')
   // This session gets the ID of the one in which the longer request waits.

@@ -121,7 +121,8 @@ t.test('a resigned candidate and a schedule outlive the last reference to their 
   await election.elected()
   await election.resign()
   const controller = new AbortController()
-  let [isDue, runs] = [false, 0]
+  let isDue = false
+  let runs = 0
   const often = '*/2 * * * * *'
   new LockClient(options).schedule('d-job', often, () => isDue && runs++, { signal: controller.signal })
   t.teardown(() => controller.abort())
@@ -157,7 +158,8 @@ t.test('25 open clients cause one warning, and closed or reclaimed clients cause
 })
 
 t.test('the release of a lost lock is retried on timers that keep no process alive', async (t) => {
-  const [environment, leases] = [processEnvironment(options), new ManualLeaseManager()]
+  const environment = processEnvironment(options)
+  const leases = new ManualLeaseManager()
   let isDown = false
   const refused = new ExchangeError('refused', 'the cluster is down', { mayBeDone: false })
   await using client = new LockClient(options, {

@@ -38,7 +38,8 @@ t.test('a cluster restored from a backup gives higher tokens, and old sessions a
   const restoredAt = Date.now()
   for (const node of young.nodes) node.start({ restore: file })
   await Promise.all(young.nodes.map((node) => node.ready()))
-  const [y1, y2] = [young.node('n1'), young.node('n2')]
+  const y1 = young.node('n1')
+  const y2 = young.node('n2')
   const ids = await Promise.all(
     [o1, y1, y2].map(async ({ url }) => (await callCluster(`${url}/v1/cluster`, { method: 'GET' })).body['clusterId']),
   )

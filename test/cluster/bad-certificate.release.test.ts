@@ -10,7 +10,8 @@ t.setTimeout(300_000)
 t.testdir()
 
 const cluster = await ProcessCluster.prepare(t, 3)
-const [ours, other] = [await authority(), await authority('other')]
+const ours = await authority()
+const other = await authority('other')
 const good = writeCredentials(t, 'good', await certificate(ours, ['127.0.0.1']), ours.certificate)
 const urlOf = (node: ClusterNode): string => node.url.replace('http:', 'https:')
 const env = { HOLDFAST_ENDPOINTS: cluster.nodes.map(urlOf).join(), HOLDFAST_CA_FILE: good.authorities ?? '' }

@@ -6,7 +6,9 @@ import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 
 const cluster = await ProcessCluster.prepare(t, 3)
-const [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')]
+const n1 = cluster.node('n1')
+const n2 = cluster.node('n2')
+const n3 = cluster.node('n3')
 // The node treats `127.1` as a host name, and the system resolves it to loopback without an entry in /etc/hosts.
 const members = cluster.members.replace('n1=127.0.0.1', 'n1=127.1')
 const whyNotReady = async ({ url }: ClusterNode): Promise<string> =>

@@ -14,7 +14,8 @@ t.setTimeout(300_000)
 /** Starts a single node whose data directory has a parent of its own, and deletes that parent. */
 async function startAndDelete(t: Test, flags: Record<string, string> = {}) {
   const cluster = await ProcessCluster.prepare(t, 1)
-  const [node, parent] = [cluster.node('n1'), join(cluster.directory, 'parent')]
+  const node = cluster.node('n1')
+  const parent = join(cluster.directory, 'parent')
   const data = join(parent, 'n1')
   const start = (): void => node.start({ data, ...flags })
   start()

@@ -97,7 +97,8 @@ t.test('H28 the new disk is a voter: together with one other node it forms a quo
 
 /** Acquires and releases up to 20 times a second, until it is stopped. */
 function keepBusy(node: ClusterNode): { stop(): Promise<number> } {
-  let [running, rounds] = [true, 0]
+  let running = true
+  let rounds = 0
   const run = async (): Promise<number> => {
     while (running) {
       const granted = await callCluster(lockUrl(node.url, `busy-${rounds++ % 7}`, 'acquire'), {

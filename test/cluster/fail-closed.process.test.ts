@@ -11,12 +11,14 @@ import { authority, certificate, writeCredentials } from '../support/tls/test-ce
 
 t.setTimeout(300_000)
 
-const [admin, reader] = [createKey(), createKey()]
+const admin = createKey()
+const reader = createKey()
 const keysOf = ({ id, sha256 }: typeof admin) => [{ id, sha256 }]
 const identities = { admin: { administer: true, keys: keysOf(admin) }, reader: { read: ['x'], keys: keysOf(reader) } }
 const accessFile = join(t.testdir({ 'access.json': JSON.stringify({ identities }) }), 'access.json')
 const cluster = await ProcessCluster.prepare(t, 3, stableLeader)
-const [n1, n3] = [cluster.node('n1'), cluster.node('n3')]
+const n1 = cluster.node('n1')
+const n3 = cluster.node('n3')
 const ca = await authority()
 const own = writeCredentials(t, 'all', await certificate(ca, ['n1', 'n2', 'n3']), ca.certificate)
 const tls = { 'peer-cert': own.certificate, 'peer-key': own.key, 'peer-ca': join(t.testdirName, 'all.ca') }

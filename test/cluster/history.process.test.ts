@@ -15,7 +15,8 @@ t.test('S1 S2 S3 S6 a random run with kills and pauses violates no guarantee', a
   const cluster = await ProcessCluster.start(t, 3)
   const random = createRandom(1)
   const told: TimedRecord[] = []
-  let [grants, isOver] = [0, false]
+  let grants = 0
+  let isOver = false
   const endpoints = cluster.nodes.map(({ url }) => url)
   const clients = Array.from({ length: 8 }, (_, number) => {
     const name = `client-${number}`

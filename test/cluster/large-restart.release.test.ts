@@ -21,7 +21,8 @@ const transports = new Transports()
 let next = 0
 const fill = async (): Promise<void> => {
   while (next < locks) {
-    const [path, body] = [`/v1/locks/lock-${next++}/acquire`, { ttlMs: 3_600_000 }]
+    const path = `/v1/locks/lock-${next++}/acquire`
+    const body = { ttlMs: 3_600_000 }
     await transports.exchange({ endpoint: first.url, method: 'POST', path, body, timeoutMs: 60_000 })
   }
 }

@@ -8,7 +8,9 @@ import { freePort, ProcessCluster, stableLeader, until } from '../support/proces
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 
 const cluster = await ProcessCluster.prepare(t, 3)
-const [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')]
+const n1 = cluster.node('n1')
+const n2 = cluster.node('n2')
+const n3 = cluster.node('n3')
 const addressOf = ({ place }: ClusterNode): string => `127.0.0.1:${place.peerPort}`
 const alone = (node: ClusterNode) => ({ members: `${node.id}=${addressOf(node)}` })
 const joining = (node: ClusterNode, at: ClusterNode) => ({ ...alone(node), ...stableLeader, join: addressOf(at) })

@@ -11,7 +11,8 @@ const joining = (node: ClusterNode, at: ClusterNode) => ({ ...alone(node), join:
 
 t.test('a sole initial member with --no-bootstrap is not warned of a second bootstrap', async (t) => {
   const pair = await ProcessCluster.prepare(t, 2)
-  const [first, second] = [pair.node('n1'), pair.node('n2')]
+  const first = pair.node('n1')
+  const second = pair.node('n2')
   first.start(alone(first))
   await first.ready()
   await first.stop()
@@ -25,7 +26,9 @@ t.test('a sole initial member with --no-bootstrap is not warned of a second boot
 
 t.test('a member that lost its disk names a current member when all in its --join are gone', async (t) => {
   const other = await ProcessCluster.prepare(t, 3)
-  const [first, added, gone] = [other.node('n1'), other.node('n2'), other.node('n3')]
+  const first = other.node('n1')
+  const added = other.node('n2')
+  const gone = other.node('n3')
   const joinThrough = (contact: ClusterNode): void => added.start(joining(added, contact))
   first.start(alone(first))
   joinThrough(first)

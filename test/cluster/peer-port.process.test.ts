@@ -17,7 +17,8 @@ t.teardown(() => wire.close())
 
 /** Sends the frames and then an inquiry, after which the node closes the link. Resolves to the node's frames. */
 async function send(...frames: object[]): Promise<LinkFrame[]> {
-  const [events, received] = [new EventEmitter(), [] as LinkFrame[]]
+  const events = new EventEmitter()
+  const received = [] as LinkFrame[]
   const link = wire.dial(
     { node: null, address: `127.0.0.1:${node.place.peerPort}` },
     {
@@ -42,7 +43,8 @@ t.test('commands, membership changes and Raft messages from a node that is not a
   const [description] = await send()
   if (description?.kind !== 'description') throw new Error('the node describes itself')
   const { record, maxVersion } = description
-  const [id, diskId] = ['n9', '0'.repeat(32)]
+  const id = 'n9'
+  const diskId = '0'.repeat(32)
   const bootstrap = {
     members: 'n1',
     limits: {},

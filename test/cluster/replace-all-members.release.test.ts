@@ -12,9 +12,11 @@ import { authority, certificate, writeCredentials } from '../support/tls/test-ce
 t.setTimeout(600_000)
 
 t.test('clients and the CLI keep their locks while all members are replaced one by one', async (t) => {
-  const [accessFile, caFile] = [join(t.testdir(), 'access.json'), join(t.testdirName, 'clients.pem')]
+  const accessFile = join(t.testdir(), 'access.json')
+  const caFile = join(t.testdirName, 'clients.pem')
   const { nodes } = await ProcessCluster.prepare(t, 3)
-  const [original, replacements] = [nodes.slice(0, 1), nodes.slice(1)]
+  const original = nodes.slice(0, 1)
+  const replacements = nodes.slice(1)
   const urlOf = ({ url }: ClusterNode): string => url.replace('http', 'https')
   const addressOf = ({ place }: ClusterNode): string => `127.0.0.1:${place.peerPort}`
   const listOf = (some: readonly ClusterNode[]): string => some.map((node) => `${node.id}=${addressOf(node)}`).join()

@@ -46,7 +46,8 @@ t.test('a file that is not an intact backup is rejected before anything is writt
 
 t.test('members do not bootstrap a cluster unless all are given the same backup', async (t) => {
   const cluster = await ProcessCluster.prepare(t, 2)
-  const [restored, without] = [cluster.node('n1'), cluster.node('n2')]
+  const restored = cluster.node('n1')
+  const without = cluster.node('n2')
   restored.start({ restore: file })
   without.start()
   await until('the refusal is in the log', async () => without.log.includes('other_backup'))

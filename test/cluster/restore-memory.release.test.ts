@@ -12,7 +12,8 @@ import { backupOfLocks, backupOfReleases, backupOfRuns } from './large-backups.t
 t.setTimeout(600_000)
 
 const directory = temporaryDirectory(t)
-const [runs, locks] = [join(directory, 'runs.backup'), join(directory, 'locks.backup')]
+const runs = join(directory, 'runs.backup')
+const locks = join(directory, 'locks.backup')
 // Long names keep the number of records small. The runs take about 60 MiB of heap, and so do the locks.
 writeFileSync(runs, backupOfRuns({ count: 60_000, nameLength: 500 }))
 writeFileSync(locks, backupOfLocks({ count: 50_000, nameLength: 500 }))

@@ -73,7 +73,8 @@ t.test('replacing every worker moves the fewest partitions, overlaps no work and
     // Standbys queue in order, so the run passes through all old workers first.
     const leaving = await executor()
     t.ok(old.has(leaving))
-    const [before, share] = [partitionStarts(), shareOf(leaving)]
+    const before = partitionStarts()
+    const share = shareOf(leaving)
     leaving.signal('SIGTERM')
     t.match(await leaving.ended, { code: 0, err: onlyRepeatWarning })
     workers = workers.filter((worker) => worker !== leaving)

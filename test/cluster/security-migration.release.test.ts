@@ -33,11 +33,9 @@ async function work(client: LockClient, name: string, tokens: number[]) {
 t.test(
   'a plaintext cluster under load migrates to TLS and access control node by node, and no lock is lost',
   async (t) => {
-    const [accessFile, auditFile, caFile] = [
-      join(t.testdir(), 'access.json'),
-      join(t.testdirName, 'audit'),
-      join(t.testdirName, 'n1.ca'),
-    ]
+    const accessFile = join(t.testdir(), 'access.json')
+    const auditFile = join(t.testdirName, 'audit')
+    const caFile = join(t.testdirName, 'n1.ca')
     const cluster = await ProcessCluster.start(t, 3)
     const secure = (url: string): string => url.replace('http', 'https')
     const endpoints = cluster.nodes.map(({ url }) => secure(url))

@@ -122,11 +122,9 @@ let acquired = 0
 /** The other identity acquires a lock on a new connection of each transport, and a health check is served. */
 async function checkOthers(t: Test): Promise<void> {
   const lock = () => `other-${++acquired}`
-  const [mux, redis, sentinel] = [
-    await transports.multiplexed('other'),
-    await transports.redis('other'),
-    await transports.sentinel('other'),
-  ]
+  const mux = await transports.multiplexed('other')
+  const redis = await transports.redis('other')
+  const sentinel = await transports.sentinel('other')
   t.match(await request(post('other', acquirePath(lock()), {})), /^HTTP\/1.1 200/, 'plain HTTP')
   t.match(await mux.send(line(1, acquirePath(lock()), {}), /"status".*\n/), '"status":200', 'multiplexed')
   // The node closes a Redis connection instead of executing a write that a stall of this machine has delayed.

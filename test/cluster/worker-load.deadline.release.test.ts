@@ -10,7 +10,9 @@ import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 t.setTimeout(300_000)
 
-const [workerCount, count, ttlMs] = [200, 1000, 10_000]
+const workerCount = 200
+const count = 1000
+const ttlMs = 10_000
 const cluster = await ProcessCluster.start(t, 3)
 const urls = cluster.nodes.map(({ url }) => url)
 /** Load may make a caller wait. */
@@ -22,9 +24,11 @@ const running = Array.from({ length: workerCount }, (): number[] => [])
 /** Its work stops at once. */
 async function work(n: number): Promise<void> {
   const { session } = (await callCluster(`${urlFor(n)}/v1/sessions`, { body: { ttlMs, supportsRevoke: true } })).body
-  let [stopped, deadline] = [[] as number[], Infinity]
+  let stopped = [] as number[]
+  let deadline = Infinity
   while (!state.isOver) {
-    const [sentAt, body] = [performance.now(), { session, count, owner: `host-${n}`, running: running[n], stopped }]
+    const sentAt = performance.now()
+    const body = { session, count, owner: `host-${n}`, running: running[n], stopped }
     const response = await callCluster(`${urlFor(n)}/v1/partitions/orders/heartbeat`, { body })
     if (response.status !== 200) throw new Error(response.text)
     const { partitions, validForMs, askInMs }: Static<typeof Heartbeat> = Object(response.body)
@@ -47,7 +51,9 @@ function cpuSeconds({ pid }: { readonly pid: number }): number {
 }
 
 async function measure(what: string, during: () => Promise<unknown>): Promise<void> {
-  const [before, from, beats] = [cluster.nodes.map(cpuSeconds), performance.now(), state.heartbeats]
+  const before = cluster.nodes.map(cpuSeconds)
+  const from = performance.now()
+  const beats = state.heartbeats
   await during()
   const used = cluster.nodes.map(cpuSeconds).map((after, at) => (after - (before[at] ?? 0)).toFixed(2))
   const tookS = ((performance.now() - from) / 1000).toFixed(1)
@@ -60,7 +66,8 @@ t.test(
     const term = async () => (await callCluster(`${urlFor(0)}/v1/cluster`, { method: 'GET' })).body['term']
     const client = new LockClient({ endpoints: urls })
     t.teardown(() => ((state.isOver = true), client.close()))
-    const [firstTerm, lock] = [await term(), await client.acquire('bystander', { ttlMs: 3000 })]
+    const firstTerm = await term()
+    const lock = await client.acquire('bystander', { ttlMs: 3000 })
     await measure('idle', () => sleep(5000))
     const workers = running.map((_, n) => work(n))
     const isBalanced = async (): Promise<boolean> => running.every((tokens) => tokens.length === count / workerCount)

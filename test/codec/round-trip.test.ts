@@ -19,7 +19,8 @@ function textOf(value: unknown): string {
 }
 
 function same(ours: unknown, theirs: unknown): void {
-  const [a, b] = [textOf(ours), textOf(theirs)]
+  const a = textOf(ours)
+  const b = textOf(theirs)
   if (a !== b) throw new Error(`${a} decoded to ${b}`)
 }
 

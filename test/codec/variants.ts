@@ -27,9 +27,15 @@ type Variants<Of extends { readonly kind: string }> = {
   readonly [Kind in Of['kind']]: readonly Omit<Extract<Of, { readonly kind: Kind }>, 'kind'>[]
 }
 
-const [lock, session, requestId] = [asLockName('b'), asSessionId('s-300'), asRequestId('r2')]
-const [term, index, time] = [asTerm(300), asIndex(70_000), asClusterTime(2 ** 33)]
-const [member, diskId, clusterId] = [asNodeId('n2'), asDiskId('5a'.repeat(16)), asClusterId('c3'.repeat(16))]
+const lock = asLockName('b')
+const session = asSessionId('s-300')
+const requestId = asRequestId('r2')
+const term = asTerm(300)
+const index = asIndex(70_000)
+const time = asClusterTime(2 ** 33)
+const member = asNodeId('n2')
+const diskId = asDiskId('5a'.repeat(16))
+const clusterId = asClusterId('c3'.repeat(16))
 const disk = { term, lastIndex: index }
 const token = asToken(2 ** 40)
 

@@ -103,7 +103,8 @@ async function addGroup(url: string): Promise<void> {
 
 /** Makes two owners wait for each other. The cluster reports that after five seconds. */
 export async function addDeadlock(url: string): Promise<void> {
-  const [first, second] = [{ owner: 'billing-3' }, { owner: 'billing-4' }]
+  const first = { owner: 'billing-3' }
+  const second = { owner: 'billing-4' }
   await take(url, 'accounts/17', first)
   await take(url, 'accounts/42', second)
   await take(url, 'accounts/42', { ...first, session: await openSession(url, first.owner) })

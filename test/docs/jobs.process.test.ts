@@ -52,7 +52,8 @@ async function runCrontab(t: Test, page: string, { needsKey }: { needsKey: boole
   const identities = { dumps: { hold: ['dump', 'database'] } }
   await using cluster = await TestCluster.start({ nodes: 1, ...(needsKey && { identities }) })
   const directory = temporaryDirectory(t)
-  const [log, keyFile] = [join(directory, 'log'), join(directory, 'dumps.key')]
+  const log = join(directory, 'log')
+  const keyFile = join(directory, 'dumps.key')
   if (needsKey) writeFileSync(keyFile, cluster.keyOf('dumps'))
   const script = '#!/bin/sh\necho "${0##*/} $HOLDFAST_LOCK ${HOLDFAST_ONCE:--} ${HOLDFAST_ATTEMPT:--}" >>"$LOG"\n'
   for (const name of ['backup', 'sync', 'dump', 'vacuum'])

@@ -87,7 +87,9 @@ export class RaftSpace implements Space {
   /** Symmetry reduction: replaces the state with the smallest of its six permutations. */
   canonicalize(state: Row): void {
     const [a = 0, b = 0, c = 0] = state
-    const [x, y, z] = [this.#ring.mirrored(a), this.#ring.mirrored(c), this.#ring.mirrored(b)]
+    const x = this.#ring.mirrored(a)
+    const y = this.#ring.mirrored(c)
+    const z = this.#ring.mirrored(b)
     putLeast(state, a, b, c)
     putLeast(state, b, c, a)
     putLeast(state, c, a, b)

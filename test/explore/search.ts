@@ -90,7 +90,9 @@ export function* exploreInSteps(space: Space, statesMax: number): Generator<Repo
   const next = new Int32Array(space.width)
   space.canonicalize(state)
   visited.add(state, 0)
-  let [transitions, depth, levelEnd] = [0, 0, 1]
+  let transitions = 0
+  let depth = 0
+  let levelEnd = 1
   const report = (isComplete: boolean, violation: Violation | null = null): Report => {
     const seconds = (performance.now() - began) / 1000
     return { states: visited.count, transitions, depth, seconds, isComplete, violation }

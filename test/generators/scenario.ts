@@ -95,7 +95,8 @@ rejected 412 ${code}
 async function startLaterRelease(t: Test, nodeUrl: string) {
   const requests: [path: string, body: unknown][] = []
   async function forward(request: IncomingMessage) {
-    const [path, body] = [request.url ?? '', await json(request)]
+    const path = request.url ?? ''
+    const body = await json(request)
     // Encoders differ in the characters that they leave as they are, and a node takes a null field as absent.
     const normalPath = path.replace(/[^/]+/g, (segment) => encodeURIComponent(decodeURIComponent(segment)))
     const fields = Object.entries(Object(body)).filter(([, value]) => value !== null)

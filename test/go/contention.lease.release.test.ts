@@ -53,7 +53,8 @@ async function startSecureCluster(t: Test) {
     headers: { authorization: `Bearer ${added.out.trim()}` },
   } as const
   const start = async (node: ClusterNode) => {
-    const [cert, key] = [file(`${node.id}.pem`), file(`${node.id}.key`)]
+    const cert = file(`${node.id}.pem`)
+    const key = file(`${node.id}.key`)
     const peerTls = { 'peer-cert': cert, 'peer-key': key, 'peer-ca': file('ca.pem') }
     node.start({
       ...peerTls,

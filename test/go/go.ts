@@ -46,7 +46,8 @@ export async function build(t: Test, directory: string, files: Readonly<Record<s
     writeFileSync(join(output, `${number}.go`), text)
     return [path, join(output, `${number}.go`)]
   })
-  const [overlay, program] = [join(output, 'overlay.json'), join(output, 'program')]
+  const overlay = join(output, 'overlay.json')
+  const program = join(output, 'program')
   writeFileSync(overlay, JSON.stringify({ Replace: Object.fromEntries(replacements) }))
   await run(['go', 'build', '-ldflags=-w', '-overlay', overlay, '-o', program, '.'], directory)
   return program

@@ -162,7 +162,8 @@ t.test('memoryTokens and the HTTP guards validate their options', async (t) => {
     [{ resourcesMax: '5' }, /^resourcesMax: /],
     [{ resourcesMax: Number.NaN }, /^resourcesMax: /],
   ])
-  const [tokens, resource] = [memoryTokens(), () => 'orders']
+  const tokens = memoryTokens()
+  const resource = () => 'orders'
   for (const fencing of [expressFencing, fastifyFencing]) {
     await assertRejects(t, (given) => fencing(given), [
       [undefined, /^options: /],

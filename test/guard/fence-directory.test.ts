@@ -129,8 +129,11 @@ t.test(
       { kind: 'replace', token: 2 },
       { kind: 'replace', token: 3 },
     ])
-    const [looking, beginningToLook] = [2, 1]
-    const [attempting, marking, syncing] = [1, 1, 1]
+    const looking = 2
+    const beginningToLook = 1
+    const attempting = 1
+    const marking = 1
+    const syncing = 1
     await disk.take('p0', looking)
     await disk.take('p1')
     t.same(disk.landed, ['2'])

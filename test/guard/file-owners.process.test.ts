@@ -8,7 +8,8 @@ import { temporaryDirectory } from '../support/temporary-directory.ts'
 const skip = process.getuid?.() === 0 ? false : 'it must run as root'
 
 t.test('a file that root replaces keeps its owner, who can still write it', { skip }, async (t) => {
-  const [uid, gid] = [1234, 5678]
+  const uid = 1234
+  const gid = 5678
   const folder = temporaryDirectory(t)
   chownSync(folder, uid, gid)
   chmodSync(folder, 0o750)

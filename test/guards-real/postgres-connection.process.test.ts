@@ -45,7 +45,8 @@ t.test('a guarded transaction leaves no listener on its connection', async (t) =
 })
 
 t.test('a holder that is paused while it reads a result does not block the next one forever', async (t) => {
-  const [paused, next] = [await pool.connect(), await server.connect()]
+  const paused = await pool.connect()
+  const next = await server.connect()
   const { stream } = (paused as unknown as { connection: { stream: NodeJS.ReadStream } }).connection
   const late = guardedTransaction(paused, { resource: 'reading', token: 33, idleMs: 4000 }, async () => {
     const result = paused.query("SELECT repeat('x', 1000000) FROM generate_series(1, 100)")

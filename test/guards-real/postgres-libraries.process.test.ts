@@ -52,7 +52,9 @@ const insert = (id: number): string => `INSERT INTO orders VALUES (${id})`
 
 /** Simulates a connection through PgBouncer: outside a transaction, each query may go to a different backend. */
 function throughPooler(backends: readonly pg.Client[]): PostgresQueries {
-  let [isOpen, served, last] = [false, 0, Promise.resolve<unknown>(null)]
+  let isOpen = false
+  let served = 0
+  let last = Promise.resolve<unknown>(null)
   return {
     query: (text, values) => {
       const answer = last.then(() => {

@@ -107,7 +107,8 @@ async function followTransactions(t: Test, guard: string): Promise<void> {
 
 async function followAdministration(t: Test, guard: string): Promise<void> {
   await t.test('an operator finds and ends a blocking holder', async (t) => {
-    const [holder, successor] = [await server.connect(), await server.connect()]
+    const holder = await server.connect()
+    const successor = await server.connect()
     await holder.query(`BEGIN; ${guardOf('blocked', 33)}`)
     const waiting = successor.query(guardOf('blocked', 34))
     await untilOneWaits(admin)

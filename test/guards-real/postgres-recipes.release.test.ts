@@ -18,7 +18,8 @@ t.setTimeout(300_000)
 
 const directory = compileRecipes(t)
 const load = (file: string) => import(pathToFileURL(join(directory, file)).href)
-const [clients, recipes] = [await load('databases.js'), await load('ship.js')]
+const clients = await load('databases.js')
+const recipes = await load('ship.js')
 
 const server = await startPostgres(t)
 const admin = await server.connect()

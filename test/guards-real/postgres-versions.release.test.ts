@@ -67,7 +67,8 @@ async function testReleases(t: Test, server: PostgresServer): Promise<void> {
   const urls = { directly: direct, 'behind PgBouncer': await startPgBouncer(t, server, 'application') }
 
   for (const release of ['0.9.0', '1.0.0'].map(releaseOf)) {
-    const [earlier, ours] = [await guardOf(release), await guardOf(current)]
+    const earlier = await guardOf(release)
+    const ours = await guardOf(current)
     await admin.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public; CREATE TABLE ledger (n int)')
     await earlier.installPostgresGuard(admin)
     await admin.query(`GRANT USAGE ON SCHEMA public TO application; GRANT INSERT ON ledger TO application;

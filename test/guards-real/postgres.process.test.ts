@@ -124,7 +124,8 @@ for (const level of ['REPEATABLE READ', 'SERIALIZABLE']) {
   ] as const) {
     t.test(`under ${level}, work with token ${second} never has a snapshot from before ${first} wrote`, async (t) => {
       const resource = `${level} ${first} ${second}`
-      const [one, other] = [await server.connect(), await server.connect()]
+      const one = await server.connect()
+      const other = await server.connect()
       await guardedTransaction(one, { resource, token: 1 }, async () => {})
       await other.query(`SET default_transaction_isolation = '${level}'`)
       let late: Promise<unknown> = Promise.resolve()

@@ -164,7 +164,8 @@ async function dropNewFunctions(client: pg.Client): Promise<void> {
 }
 
 async function testAdministration(t: Test, server: PostgresServer): Promise<void> {
-  const [admin, writer] = [await server.connect(), await server.connect()]
+  const admin = await server.connect()
+  const writer = await server.connect()
 
   await t.test('neither the installer nor a repeated call waits for a guarded transaction', async (t) => {
     await guardedTransaction(writer, { resource: 'orders', token: 34, idleMs: 0 }, async (transaction) => {

@@ -6,7 +6,8 @@ export function shuffledTokens(count: number): number[] {
   for (let n = count - 1; n > 0; n--) {
     state = (state * 48_271) % 2_147_483_647
     const other = state % (n + 1)
-    const [one = 0, two = 0] = [tokens[n], tokens[other]]
+    const one = tokens[n] ?? 0
+    const two = tokens[other] ?? 0
     tokens[n] = two
     tokens[other] = one
   }

@@ -17,7 +17,9 @@ async function limitsOf(client: pg.Client): Promise<number[]> {
 }
 
 export async function testStallLimits(t: Test, server: PostgresServer): Promise<void> {
-  const [holder, next, operator] = [await server.connect(), await server.connect(), await server.connect()]
+  const holder = await server.connect()
+  const next = await server.connect()
+  const operator = await server.connect()
   await installPostgresGuard(operator)
 
   await t.test('the SQL function and the library set the same limits, for one transaction', async (t) => {

@@ -33,7 +33,8 @@ async function startBusyNode(t: Test) {
   await send('GET /healthz HTTP/1.1')
   /** Resolves once the node has read what `write` sends. */
   const arrive = async <Result>(write: () => Result): Promise<{ readonly sent: Result }> => {
-    const [before, sent] = [loop.readings, write()]
+    const before = loop.readings
+    const sent = write()
     await until('the call has arrived', async () => loop.readings > before, 1)
     return { sent }
   }
@@ -70,7 +71,8 @@ t.test('L5 a renewal overtakes waiting requests, and a lock that is named like o
 
 t.test('L5 a multiplexed renewal overtakes other connections, but not the earlier calls of its own', async (t) => {
   const { app, arrive, iterate } = await startBusyNode(t)
-  const [busy, holder] = [await LineClient.to(t, app), await LineClient.to(t, app)]
+  const busy = await LineClient.to(t, app)
+  const holder = await LineClient.to(t, app)
   const renew = { id: 2, method: 'POST', path: '/v1/locks/x/renew', body: { token: 1 } }
   await arrive(() => busy.send(acquire(1, 'x'), renew))
   await arrive(() => holder.send(renew))

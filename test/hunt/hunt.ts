@@ -40,7 +40,8 @@ interface Tally {
 /** A long hunt has several cycles. Each begins with the searches that run alone, which get a quarter of it. */
 const cycleMsMax = 80 * 60_000
 /** Shorter turns spend most of their time on starting and warming up a process. */
-const [sliceMsMin, sliceMsMax] = [5000, 60_000]
+const sliceMsMin = 5000
+const sliceMsMax = 60_000
 /** One bug can fail many cases, so only the first failures of a search are printed with their output. */
 const outputsMax = 3
 

@@ -19,7 +19,8 @@ const { values, positionals: names } = readFlags(import.meta.url, {
   },
   allowPositionals: true,
 })
-const [minutes, jobs] = [Number(values.minutes), Number(values.jobs)]
+const minutes = Number(values.minutes)
+const jobs = Number(values.jobs)
 // Timers overflow after 24 days.
 checkFlag(minutes > 0 && minutes <= 30_000, `--minutes must be a positive number up to 30000, not ${values.minutes}`)
 checkFlag(Number.isInteger(jobs) && jobs > 0, `--jobs must be a positive whole number, not ${values.jobs}`)

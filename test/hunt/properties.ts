@@ -21,7 +21,8 @@ export function propertySearch(all: readonly string[], isInstalled: Readonly<Rec
   const missing = Object.keys(isInstalled).filter((program) => isInstalled[program] === false)
   const missingFor = (file: string) => missing.find((program) => mentions(testCodeOf(file), RegExp(`'${program}'`)))
   const files = all.filter((file) => missingFor(file) === undefined)
-  let [first, turns] = [0, 0]
+  let first = 0
+  let turns = 0
   return {
     name: 'properties',
     unit: 'files',

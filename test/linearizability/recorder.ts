@@ -132,7 +132,8 @@ export class HistoryRecorder {
   /** Explores about `statesMax` states per lock at most. */
   check(statesMax: number): CheckResult {
     const broken = [...this.runs.broken()]
-    let [operations, undecided] = [0, 0]
+    let operations = 0
+    let undecided = 0
     for (const lock of this.#locks.keys()) {
       const history = this.operationsOf(lock)
       const verdict = linearizeLock(history, statesMax)

@@ -100,7 +100,9 @@ export function checkAgainstDrained(state: LockState, seen?: Set<string>): void 
 
 /** `seen` collects the kinds of backlogs and of probe outcomes that the history reaches. */
 export function checkBacklogs(entries: readonly WorldEntry[], phaseWorkMax: number, seen?: Set<string>): void {
-  const [world, promises, mirror] = [new World(), new GuaranteeChecker(), new Mirror()]
+  const world = new World()
+  const promises = new GuaranteeChecker()
+  const mirror = new Mirror()
   const lived = Object.assign(createState({ ...defaultLimits, phaseWorkMax }), { version })
   let copy = copyOf(lived)
   for (const [place, { movedMs, actions }] of entries.entries()) {

@@ -33,12 +33,10 @@ function withIdentity({ commandId, command }: NumberedCommand): NumberedCommand 
 
 /** Returns the number of entries that left a backlog. */
 function live(entries: readonly WorldEntry[]): number {
-  const [world, promises, bystanders, lived] = [
-    new World(),
-    new GuaranteeChecker(),
-    new Table(),
-    createState(defaultLimits),
-  ]
+  const world = new World()
+  const promises = new GuaranteeChecker()
+  const bystanders = new Table()
+  const lived = createState(defaultLimits)
   let copy = createState(defaultLimits)
   let leftOver = 0
   const mirror = new Mirror()

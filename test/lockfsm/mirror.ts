@@ -68,7 +68,8 @@ export class Mirror {
   check(state: LockState, prefix = ''): void {
     const truth = Mirror.of(state, prefix).#requests
     for (const key of [...truth.keys(), ...this.#requests.keys()]) {
-      const [is = 'absent', seems = 'absent'] = [truth.get(key), this.#requests.get(key)]
+      const is = truth.get(key) ?? 'absent'
+      const seems = this.#requests.get(key) ?? 'absent'
       if (is !== seems) throw new Error(`request ${key} in the table: ${is}; by the events: ${seems}`)
     }
   }

@@ -72,7 +72,8 @@ export interface ModelTombstone {
 
 /** Orders grants by when they are due. The order is observable through the tokens of cooldowns. */
 export function compareEnds(a: ModelRequest, b: ModelRequest): number {
-  const [[timeOfA, ...restOfA], [timeOfB, ...restOfB]] = [endOf(a), endOf(b)]
+  const [timeOfA, ...restOfA] = endOf(a)
+  const [timeOfB, ...restOfB] = endOf(b)
   if (timeOfA !== timeOfB) return timeOfA - timeOfB
   return (restOfA[0] ?? 0) - (restOfB[0] ?? 0) || (restOfA[1] ?? 0) - (restOfB[1] ?? 0)
 }

@@ -52,7 +52,9 @@ function crowd(state: LockState): void {
 }
 
 export function checkAgainstModel(entries: readonly WorldEntry[], version: number, isCrowded: boolean): void {
-  const [world, model, state] = [new World(version), new Model(version), createState(defaultLimits)]
+  const world = new World(version)
+  const model = new Model(version)
+  const state = createState(defaultLimits)
   state.version = asClusterVersion(version)
   for (const [position, { movedMs, actions }] of entries.entries()) {
     if (isCrowded && position === entries.length >> 1) {
@@ -71,7 +73,9 @@ export function checkAgainstModel(entries: readonly WorldEntry[], version: numbe
 }
 
 export function checkGuarantees(entries: readonly WorldEntry[], limits: Limits): void {
-  const [world, promises, state] = [new World(), new GuaranteeChecker(), newest(limits)]
+  const world = new World()
+  const promises = new GuaranteeChecker()
+  const state = newest(limits)
   for (const { movedMs, actions } of entries) {
     const time = asClusterTime(state.time + movedMs)
     const commands = world.commands(actions, time)
@@ -84,7 +88,8 @@ export function checkGuarantees(entries: readonly WorldEntry[], limits: Limits):
 }
 
 export function checkReloads(entries: readonly WorldEntry[], limits: Limits): void {
-  const [world, lived] = [new World(), newest(limits)]
+  const world = new World()
+  const lived = newest(limits)
   let copy = newest(limits)
   for (const { movedMs, actions, reload } of entries) {
     if (reload !== null) {

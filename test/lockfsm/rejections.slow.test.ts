@@ -57,7 +57,8 @@ t.test('a rejected command changes nothing, whatever its kind and however invali
   for (const seed of seedsWith(16))
     fc.assert(
       fc.property(anyWorld, fc.constantFrom(defaultLimits, tightLimits), (entries, limits) => {
-        const [world, state] = [new World(), newest(limits)]
+        const world = new World()
+        const state = newest(limits)
         for (const { movedMs, actions } of entries) {
           const time = state.time + movedMs
           for (const command of world.commands(actions, time)) world.learn(applyAlone(state, time, command))

@@ -26,7 +26,8 @@ const histories = [
 /** A line is `MILLISECONDS PAYLOAD` for an entry, `digest NUMBER`, or `reset` to continue with an empty table. */
 function replay(release: string, version: number) {
   const emptyState = () => Object.assign(createState(defaultLimits), { version: asClusterVersion(version) })
-  const [expected, digests]: [number[], number[]] = [[], []]
+  const expected: number[] = []
+  const digests: number[] = []
   const events = createHash('sha1')
   let state = emptyState()
   for (const line of readFileSync(`${root}test/lockfsm/history-${release}.txt`, 'utf8').trim().split('\n')) {

@@ -79,7 +79,8 @@ function takeSteps(): ReadonlyMap<string, number> {
 function watchExemptScans(state: LockState): (commands: readonly NumberedCommand[]) => number {
   const { pauses, quarantinedScopes, held, waiting } = state
   const { count: awaited, ready } = state.multiLockWaits
-  const [backoffs, cleanups] = [state.jobs.backoffs.size, state.cleanups.size]
+  const backoffs = state.jobs.backoffs.size
+  const cleanups = state.cleanups.size
   return (commands) => {
     const count = (...kinds: string[]): number => commands.filter(({ command }) => kinds.includes(command.kind)).length
     const hasNewScopes = state.pauses !== pauses || state.quarantinedScopes !== quarantinedScopes

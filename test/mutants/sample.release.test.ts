@@ -53,7 +53,8 @@ t.test('a test that also fails without the mutant does not catch it', async (t) 
 })
 
 t.test('a mutant reaches the bundles and files that are not compiled, and only in the copy', async (t) => {
-  const [cli, python] = [mutantOf('bc8f652b'), mutantOf('2ba5e367')]
+  const cli = mutantOf('bc8f652b')
+  const python = mutantOf('2ba5e367')
   const paths = ['build/bundled/cli/start.js', 'clients/python/src/holdfast/_transport.py']
   const read = (directory: string) => paths.map((path) => readFileSync(join(directory, path), 'utf8'))
   const originals = read(root)

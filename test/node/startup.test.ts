@@ -16,7 +16,8 @@ import { MemoryDisk } from '../../src/testing/memory-disk.ts'
 import { firstDiskOf, bootstrappedWith } from '../support/raft/bootstrap.ts'
 import { checkpointOf, lockTable, recordsOf, textOf } from './lock-tables.ts'
 
-const [self, n2] = [asNodeId('n1'), asNodeId('n2')]
+const self = asNodeId('n1')
+const n2 = asNodeId('n2')
 const members: readonly NodeId[] = [self, n2]
 const meta = {
   node: self,

@@ -63,7 +63,8 @@ t.test('npm lists the bundled packages', async (t) => {
 t.test('a node serves /docs to a browser and runs Lua, without the packages that their files come from', async (t) => {
   const project = npmProject
   t.notMatch(project.run('npm', 'ls', '--all'), /swagger-ui|wasmoon/)
-  const [port, redisPort] = [await freePort(), await freePort()]
+  const port = await freePort()
+  const redisPort = await freePort()
   const words = ['dev', '--port', String(port), '--redis', String(redisPort), '--data', temporaryDirectory(t)]
   const node = spawnForTest(join(project.directory, 'node_modules/.bin/holdfast'), words, { stdio: 'pipe' })
   t.teardown(() => node.kill('SIGKILL'))
@@ -130,7 +131,8 @@ t.test('TypeScript 5.0 compiles a program with the client-only package, and it r
 })
 
 t.test('npm ci installs a vendored client in another checkout, without a registry', async (t) => {
-  const [project, checkout] = [createProject(t), createProject(t)]
+  const project = createProject(t)
+  const checkout = createProject(t)
   const vendored = `vendor/${basename(clientTarball)}`
   mkdirSync(join(project.directory, 'vendor'))
   cpSync(clientTarball, join(project.directory, vendored))

@@ -62,7 +62,8 @@ t.test('with one hung node, locks with a TTL of 10 s survive, and standbys take 
   for (const each of [proxy, pythonProxy])
     t.ok(Number(await readStatistic(each, hung.id, 'scur')) > 0, 'some connections lead to the node')
 
-  const [before, pythonBefore] = [await countConnections(), await countConnections(pythonProxy)]
+  const before = await countConnections()
+  const pythonBefore = await countConnections(pythonProxy)
   const pausedAtMs = await clusterMs()
   hung.signal('SIGSTOP')
   t.teardown(() => hung.signal('SIGCONT'))

@@ -49,7 +49,8 @@ for (const signal of ['SIGKILL', 'SIGSTOP'] as const)
 
 t.test('a holder with a long TTL outlives the only node that it was configured with', async (t) => {
   const pair = await ProcessCluster.prepare(t, 2)
-  const [old, added] = [pair.node('n1'), pair.node('n2')]
+  const old = pair.node('n1')
+  const added = pair.node('n2')
   const [first = '', second = ''] = pair.members.split(',')
   old.start({ members: first })
   added.start({ members: second, join: first })

@@ -52,7 +52,8 @@ input("held\\n")
 with report(): client.acquire("foreign", wait=0, owner="python")
 with report(): lock.check()`
   const python = (...urls: string[]) => startPython(t, source, { env: { HOLDFAST_ENDPOINTS: urls.join() } })
-  const [minority, majority] = [python(own.url, foreign.url), python(own.url, foreign.url, alias.url)]
+  const minority = python(own.url, foreign.url)
+  const majority = python(own.url, foreign.url, alias.url)
   await Promise.all([minority.line(), majority.line()])
   own.fate = () => 'cut'
   majority.resume()

@@ -16,7 +16,8 @@ t.setTimeout(600_000)
 t.testdir()
 
 const cluster = await ProcessCluster.prepare(t, 3)
-const [stale, current] = [cluster.node('n1'), cluster.node('n2')]
+const stale = cluster.node('n1')
+const current = cluster.node('n2')
 const file = (name: string): string => join(cluster.directory, `${name}.json`)
 const edit = async (...words: string[]): Promise<string> =>
   (await holdfast(t, ['key', ...words, '--file', file('new')])).out.trim()

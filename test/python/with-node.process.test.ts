@@ -52,7 +52,8 @@ print("closed")`,
 t.test('each guard rejects a token below one that the other has seen', async (t) => {
   const postgres = await startPostgres(t)
   const resource = "it's 100% é \\ $1 :name"
-  const [connection, observer] = [await postgres.connect(), await postgres.connect()]
+  const connection = await postgres.connect()
+  const observer = await postgres.connect()
   const fromNode = (token: number) => guardedTransaction(connection, { resource, token }, async () => 'written')
   await connection.query(postgresGuardSql())
   await fromNode(5)

@@ -115,7 +115,10 @@ t.test('S5 whatever the clock does, cluster time never runs backwards or faster 
   fc.assert(
     fc.property(fc.nat(10_000), fc.array(event, { maxLength: 60 }), (start, events) => {
       const clock = startClock(asClusterTime(start), 0)
-      let [now, highest, last, committed] = [0, 0, start, null as number | null]
+      let now = 0
+      let highest = 0
+      let last = start
+      let committed = null as number | null
       for (const { ms, commit } of events) {
         now += ms
         highest = Math.max(highest, now)

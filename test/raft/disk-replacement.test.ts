@@ -234,7 +234,8 @@ t.test(
   async (t) => {
     const core = startCore({ disk: 'n1.2', voterSince: null })
     becomeFollowerOf(core, 'n2', 2)
-    const [note, more] = [replacement(1, 2, 'n1', 'n1.2'), entriesFrom(2, [2])]
+    const note = replacement(1, 2, 'n1', 'n1.2')
+    const more = entriesFrom(2, [2])
     const first = receive(core, 'n2', append({ term: 2, round: 2, entries: [note] }))
     t.notMatch(lines(first).join(), /stores/, 'not committed')
     const second = receive(core, 'n2', append({ term: 2, round: 3, after: [1, 2], entries: more, commit: 1 }))
@@ -289,7 +290,8 @@ t.test('H28 a disk is no voter any more when it learns that it was replaced', as
 t.test('H28 a reinstated disk is a voter only since the entry that reinstates it', async (t) => {
   const core = startCore()
   becomeFollowerOf(core, 'n2', 2)
-  const [lost, again] = [replacement(1, 2, 'n1', 'n1.2'), replacement(2, 2, 'n1', 'n1.1')]
+  const lost = replacement(1, 2, 'n1', 'n1.2')
+  const again = replacement(2, 2, 'n1', 'n1.1')
   receive(core, 'n2', append({ term: 2, round: 2, entries: [lost, again], commit: 1 }))
   t.notOk(isVoter(core.state), 'otherwise its own acknowledgement could commit the very entry that names it')
   t.match(persistAll(core), [{ voter: null, message: { matchIndex: 2 } }])

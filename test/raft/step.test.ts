@@ -130,7 +130,8 @@ t.test('messages from the member itself are dropped', async (t) => {
 t.test(
   "B35 appends with gaps, falling terms or times, or entries of a later term than their leader's are dropped",
   async (t) => {
-    const [first, second] = [entriesFrom(1, [1])[0], entriesFrom(2, [1])[0]]
+    const first = entriesFrom(1, [1])[0]
+    const second = entriesFrom(2, [1])[0]
     if (first === undefined || second === undefined) throw new Error('there are two entries')
     for (const entries of [
       [second],

@@ -174,7 +174,8 @@ t.test('a transaction is limited in its arguments, its bytes and its scripts', a
 })
 
 t.test('EXEC does nothing if another client has changed a watched key', async (t) => {
-  const [client, other] = [await open(), await open()]
+  const client = await open()
+  const other = await open()
   await client.send('SETNX', 'w', 'mine')
   await client.send('WATCH', 'w')
   await other.send('DEL', 'w')
@@ -195,7 +196,8 @@ t.test('WATCH inside MULTI is an error that leaves the transaction intact', asyn
 })
 
 t.test('each WATCH adds to the watched keys, up to a limit', async (t) => {
-  const [client, other] = [await open(), await open()]
+  const client = await open()
+  const other = await open()
   await client.send('WATCH', 'first')
   t.equal(await client.send('WATCH', ...Array.from({ length: 127 }, (_, n) => n)), '+OK')
   t.match(await client.send('WATCH', 'extra'), /at most 128 keys/)
@@ -243,7 +245,8 @@ t.test('an acquire that waits for its turn is dropped when its client disconnect
   const requests: CallRequest[] = []
   const { service, open } = await startIntercepted(t, (request) => requests.push(request))
   const { calls } = service.quotas.pools
-  const [first, second] = [await open(), await open()]
+  const first = await open()
+  const second = await open()
   for (const [index, client] of [first, second].entries()) {
     client.write(frame('SETNX', 'k', 'v'))
     while (calls.total <= index) await setImmediate()
@@ -259,7 +262,8 @@ t.test('only a limited number of closed connections keep their waiting commands'
   const { service, open } = await startIntercepted(t, () => {})
   const { calls } = service.quotas.pools
   for (let count = 0; count < redisLimits.orphans + 5; count++) {
-    const [client, before] = [await open(), calls.total]
+    const client = await open()
+    const before = calls.total
     client.write(frame('SETNX', 'k', 'v'))
     while (calls.total === before) await setImmediate()
     client.socket.resetAndDestroy()

@@ -130,7 +130,9 @@ t.test('a half-sent command times out, even if its bytes keep trickling in', asy
 
 t.test('slow commands of all connections share one slice of each iteration of the event loop', async (t) => {
   const slice = new TimeSlice(processLoop)
-  let [inIteration, most, total] = [0, 0, 0]
+  let inIteration = 0
+  let most = 0
+  let total = 0
   const halfASlice = (done: Done) => {
     for (const end = performance.now() + 5; performance.now() < end;);
     most = Math.max(most, ++inIteration)

@@ -31,7 +31,8 @@ const of = (...parts: (Word | fc.Arbitrary<Word | Word[]>)[]) =>
   fc.tuple(...parts.map((part) => (typeof part === 'object' ? part : fc.constant(part)))).map((words) => words.flat())
 const oneOf = (...words: (Word | Word[])[]) => fc.constantFrom(...words)
 
-const [seconds, ms] = [hours.map((count) => count * hour), hours.map((count) => count * hour * 1000)]
+const seconds = hours.map((count) => count * hour)
+const ms = hours.map((count) => count * hour * 1000)
 const expiry = fc.oneof(of('EX', seconds), of('px', ms), oneOf([], 'KEEPTTL'))
 const offset = fc.integer({ min: -5, max: 5 })
 
@@ -150,12 +151,15 @@ async function run(client: RawClient, commands: readonly Word[][], prefix: strin
 
 for (const protocol of [2, 3]) {
   await t.test(`random programs give the same replies as on Redis, in RESP${protocol}`, async (t) => {
-    const [real, own] = [await openRaw(t, socket), await holdfast.open()]
+    const real = await openRaw(t, socket)
+    const own = await holdfast.open()
     for (const client of [real, own]) await client.send('HELLO', protocol)
     let count = 0
     const property = fc.asyncProperty(program, async (steps) => {
-      const [commands, prefix] = [steps.flat(), `${protocol}_${count++}_`]
-      const [expected, found] = [await run(real, commands, prefix), await run(own, commands, prefix)]
+      const commands = steps.flat()
+      const prefix = `${protocol}_${count++}_`
+      const expected = await run(real, commands, prefix)
+      const found = await run(own, commands, prefix)
       const at = expected.findIndex((reply, index) => reply !== found[index])
       if (at !== -1) throw new Error(`reply ${at}: Redis gives ${expected[at]}, and Holdfast ${found[at]}`)
     })

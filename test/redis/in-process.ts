@@ -49,7 +49,9 @@ export async function openRaw(t: Test, to: number | string) {
 
 export function rawClient(t: Test, socket: Socket) {
   t.teardown(() => void socket.destroy())
-  let [input, isClosed, wake] = ['', false, () => {}]
+  let input = ''
+  let isClosed = false
+  let wake = () => {}
   socket.on('error', () => {})
   socket.on('data', (chunk) => ((input += chunk.toString('latin1')), wake()))
   socket.on('close', () => ((isClosed = true), wake()))

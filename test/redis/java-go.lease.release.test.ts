@@ -22,7 +22,8 @@ for (const node of cluster.nodes) start(node)
 
 /** Starts a real Redis with one sentinel, and returns a function that runs programs against them. */
 async function startRealRedis(t: Test) {
-  const [directory, ports] = [t.testdir(), { redis: await freePort(), sentinel: await freePort() }]
+  const directory = t.testdir()
+  const ports = { redis: await freePort(), sentinel: await freePort() }
   const config = join(directory, 'sentinel.conf')
   writeFileSync(config, `sentinel monitor holdfast 127.0.0.1 ${ports.redis} 1\n`)
   for (const [port, ...flags] of [

@@ -234,11 +234,9 @@ for (const [signal, fault] of [
 
 t.test('H88 a leader that shuts down exits with 0, and its clients continue at the next one', async (t) => {
   const leader = await settled(t)
-  const [idle, halfSent, subscriber] = [
-    await openRaw(t, redisPort(leader)),
-    await openRaw(t, redisPort(leader)),
-    await openRaw(t, sentinelPort(leader)),
-  ]
+  const idle = await openRaw(t, redisPort(leader))
+  const halfSent = await openRaw(t, redisPort(leader))
+  const subscriber = await openRaw(t, sentinelPort(leader))
   halfSent.write('*2\r\n$3\r\nGET')
   await subscriber.send('SUBSCRIBE', 'any')
   const sentinels = cluster.nodes.map((node) => ({ host: '127.0.0.1', port: sentinelPort(node) }))

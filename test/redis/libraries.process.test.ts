@@ -14,7 +14,8 @@ const withoutDeadlines = (text: string) => text.replaceAll(/\b(\d+_000|[12]000)\
 
 for (const library of ['ioredis', 'node-redis', 'redis-semaphore', 'node-redlock'])
   t.test(`${library} finds the node through Sentinel, waits for a lock, holds it and releases it`, async (t) => {
-    const [{ send }, key] = [await open(), `mutex:${library}`]
+    const { send } = await open()
+    const key = `mutex:${library}`
     t.equal(await send('SET', key, 'other', 'NX'), '+OK')
     const { calls } = t.capture(service, 'transact', service.transact.bind(service))
     const holder = startHolder(t, library, library, withoutDeadlines)

@@ -11,7 +11,8 @@ import type { Word } from './resp.ts'
 /** Prepares three nodes without starting them. */
 export async function prepareRedisCluster(t: Test) {
   const cluster = await ProcessCluster.prepare(t, 3)
-  const [redisBase, sentinelBase] = [await freePortRange(3), await freePortRange(3)]
+  const redisBase = await freePortRange(3)
+  const sentinelBase = await freePortRange(3)
   const redisPort = ({ id }: ClusterNode) => redisBase + Number(id.slice(1))
   const sentinelPort = ({ id }: ClusterNode) => sentinelBase + Number(id.slice(1))
 

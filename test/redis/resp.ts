@@ -11,7 +11,8 @@ export function frame(...words: readonly Word[]): string {
 export function endOfReply(input: string, start: number): number | null {
   const lineEnd = input.indexOf('\r\n', start)
   if (lineEnd === -1) return null
-  const [type = '', count] = [input[start], Number(input.slice(start + 1, lineEnd))]
+  const type = input[start] ?? ''
+  const count = Number(input.slice(start + 1, lineEnd))
   let end: number | null = lineEnd + 2
   if (type === '$' && count >= 0) return end + count + 2 <= input.length ? end + count + 2 : null
   const items = type === '%' ? 2 * count : '*>'.includes(type) ? count : 0

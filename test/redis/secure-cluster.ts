@@ -8,7 +8,9 @@ import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { authority, certificate, writeCredentials } from '../support/tls/test-certificates.ts'
 import { prepareRedisCluster } from './real-cluster.ts'
 
-export const [admin, billing, reports] = [createKey(), createKey(), createKey()]
+export const admin = createKey()
+export const billing = createKey()
+export const reports = createKey()
 const keysOf = ({ id, sha256 }: typeof admin) => [{ id, sha256 }]
 const identities = {
   admin: { administer: true, keys: keysOf(admin) },
@@ -30,7 +32,9 @@ export async function startSecureCluster(t: Test) {
   }
 
   const { cluster, start, ...rest } = await prepareRedisCluster(t)
-  const [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')]
+  const n1 = cluster.node('n1')
+  const n2 = cluster.node('n2')
+  const n3 = cluster.node('n3')
   for (const node of [n1, n2]) start(node, { ...tls, 'access-file': accessFile })
   start(n3, tls)
 

@@ -97,8 +97,11 @@ t.test('a connection beyond the quota can renew and release, and is then closed'
 
 t.test('an identity can neither flush nor evict the scripts that another one uses', async (t) => {
   const { logIn } = await start(t)
-  const [ann, bob] = [await logIn('ann'), await logIn('bob')]
-  const [own, shared, unused] = [await load(ann, 'return 1'), await load(bob, 'return 2'), await load(bob, 'return 3')]
+  const ann = await logIn('ann')
+  const bob = await logIn('bob')
+  const own = await load(ann, 'return 1')
+  const shared = await load(bob, 'return 2')
+  const unused = await load(bob, 'return 3')
   t.equal(await ann.send('EVALSHA', shared, 0), ':2')
   await bob.send('SCRIPT', 'FLUSH')
   t.equal(await ann.send('SCRIPT', 'EXISTS', own, shared, unused), '*3 :1 :1 :0')
@@ -141,7 +144,8 @@ t.test(
   async (t) => {
     const keyring = new Keyring({ ann: { hold: ['ann:*'] }, bob: { hold: ['bob:*'] } }, Date.now)
     const { openSentinel } = await startRedis(t, { access: keyring.access })
-    const [ann, bob] = [await openSentinel(), await openSentinel()]
+    const ann = await openSentinel()
+    const bob = await openSentinel()
     await ann.send('AUTH', keyring.keyOf('ann'))
     await bob.send('AUTH', keyring.keyOf('bob'))
     const ask = ({ send }: RawClient, name: string) => send('SENTINEL', 'get-master-addr-by-name', name)

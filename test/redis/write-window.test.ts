@@ -72,7 +72,8 @@ t.test('H86 the reply to a late write waits until a new connection could release
   const replica = { appliedIndex: 1, cutoffs: { count: 0 } }
   const { state, endPoll, accept } = start(replica as unknown as ServedReplica)
   const command = (window: WriteWindow) => window.startCommand(window.received(true))
-  const [late, write] = [command(accept()), { index: asIndex(2), revision: 0 }]
+  const late = command(accept())
+  const write = { index: asIndex(2), revision: 0 }
   state.now = 1200
   replica.appliedIndex = 2
   const covered: boolean[] = []

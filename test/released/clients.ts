@@ -57,7 +57,8 @@ export async function useCurrentClient(t: Test, cluster: MixedCluster, release: 
 }
 
 export async function useReleasedClient(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
-  const [older, newer] = [await connect(t, cluster, release), await connect(t, cluster, current)]
+  const older = await connect(t, cluster, release)
+  const newer = await connect(t, cluster, current)
   await runCases(t, cases, release, older)
   await t.test('locks that the current client uses too', (t) => shareLocks(t, older, newer))
   await t.test('a lock that is paused and resumed', (t) => pauseLock(t, older, newer))
@@ -244,7 +245,8 @@ async function useEvents(t: Test, { client, cluster }: User): Promise<void> {
 
 async function useRevocation(t: Test, { client, cluster, build }: User): Promise<void> {
   await using session = await client.session({ ttlMs: cluster.ttlMs })
-  const [revoked, kept] = [await session.acquire('revoked alone'), await session.acquire('not revoked with it')]
+  const revoked = await session.acquire('revoked alone')
+  const kept = await session.acquire('not revoked with it')
   const revocation = cluster.startCli(build, ['revoke', revoked.name, '--reason', 'it hangs']).exit
   await once(revoked.signal, 'abort')
   t.match(revoked.signal.reason, { code: 'lock_lost', message: 'it hangs' })
@@ -259,7 +261,8 @@ async function useRevocation(t: Test, { client, cluster, build }: User): Promise
 
 /** Starts two workers and stops them again. After every step the shares must be even. */
 async function usePartitions(t: Test, { client }: User): Promise<void> {
-  const [group, count] = [crypto.randomUUID(), 6]
+  const group = crypto.randomUUID()
+  const count = 6
   const running = new Set<number>()
   const errors: unknown[] = []
   const work: PartitionWork<number> = async ({ partition, signal }) => {

@@ -60,7 +60,8 @@ t.test(
   'a cluster of 0.4.0 replicates its identities, onboards a team and rotates its key, and no lock is lost',
   async (t) => {
     const cluster = await MixedCluster.start(t, releaseOf('0.4.0'))
-    const [first, absent] = [cluster.member(0), cluster.member(2)]
+    const first = cluster.member(0)
+    const absent = cluster.member(2)
     const holdfast = async (line: string): Promise<string> => {
       const { code, out, err } = await cluster.startCli(current, [...line.split(' '), '--timeout', '1m']).exit
       if (code !== 0) throw new Error(`${line} exited with ${code}: ${err}`)

@@ -107,7 +107,8 @@ t.test(
   'one group stays balanced without an overlap, through a failover, suspensions and crashes',
   { ...options },
   async (t) => {
-    const [count, log] = [10, new GroupLog()]
+    const count = 10
+    const log = new GroupLog()
     const signals = new Map<string, (signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL') => unknown>()
     const join = async (name: string, start: () => unknown): Promise<void> => {
       const before = log.works.length
@@ -140,7 +141,8 @@ t.test(
     })
     await joinAs('Go')
 
-    const [before, killedAt] = [log.works.length, performance.now()]
+    const before = log.works.length
+    const killedAt = performance.now()
     await killLeader(t)
     await until('every lease has had to be renewed', async () => performance.now() > killedAt + ttlMs)
     await log.balanced(count)
@@ -148,7 +150,8 @@ t.test(
 
     for (const [name, signal] of signals)
       for (const fault of ['SIGSTOP', 'SIGKILL'] as const) {
-        const [moves, startedAt] = [log.works.length + log.shareOf(name), performance.now()]
+        const moves = log.works.length + log.shareOf(name)
+        const startedAt = performance.now()
         const stale = log.works.filter(({ by }) => by === name)
         signal(fault)
         log.absent.add(name)
@@ -205,7 +208,9 @@ t.test(
   'each run of one schedule is done once or reported, through a failover and a stall',
   { ...options },
   async (t) => {
-    const [cron, done, missed] = ['*/2 * * * * *', [] as { by: string; run: string }[], [] as (readonly string[])[]]
+    const cron = '*/2 * * * * *'
+    const done = [] as { by: string; run: string }[]
+    const missed = [] as (readonly string[])[]
     const stops = new Map<string, () => unknown>()
     const workers: Worker[] = []
     const old = releasedClient(t).schedule('often', cron, ({ run }) => done.push({ by: 'Node.js', run: run.name }), {
@@ -230,7 +235,8 @@ t.test(
     for (const { node } of cluster.members) node.signal('SIGSTOP')
     const stalledAt = Date.now()
     await until('three periods have passed', async () => Date.now() > stalledAt + 7000)
-    const [beforeResume, resumedAt] = [done.length, Date.now()]
+    const beforeResume = done.length
+    const resumedAt = Date.now()
     for (const { node } of cluster.members) node.signal('SIGCONT')
     await until('the job goes on', async () => done.length >= beforeResume + 2)
     t.same(
@@ -291,7 +297,8 @@ t.test('the run of a killed scheduler is continued in another language', { ...op
 })
 
 t.test('the clients and the release give a run the same name', { ...options }, async (t) => {
-  const [client, timeZone] = [releasedClient(t), 'Europe/Berlin']
+  const client = releasedClient(t)
+  const timeZone = 'Europe/Berlin'
   for (const cron of ['0 2 L * *', '0 2 15W * *', '0 2 * * FRI#2', '30 2 * 3 SUN#L', '30 2 * 10 SUN#L']) {
     const name = await new Promise((resolve) =>
       client.schedule(cron, { cron, timeZone }, ({ run }) => resolve(run.name), catchUp),

@@ -73,7 +73,8 @@ class TwinTable extends Table {
 /** Scopes of these names nest and touch, and UTF-8 sorts the last two characters differently from UTF-16. */
 const anyName = (minLength: number) =>
   fc.string({ unit: fc.constantFrom('a', 'b', '\uffff', '\u{10000}'), minLength, maxLength: 2 })
-const [lock, scope] = [anyName(1), { name: anyName(0), isPrefix: fc.boolean() }]
+const lock = anyName(1)
+const scope = { name: anyName(0), isPrefix: fc.boolean() }
 const durationMs = fc.integer({ min: 1, max: 3000 })
 const anyAcquire = fc.record(
   { lock, ttlMs: durationMs, waitMs: fc.constantFrom(0, 1000, 9000), pollMs: fc.constantFrom(0, 500, 9000) },
@@ -154,7 +155,9 @@ export async function testSameLockTable(t: Test, release: Build, numRuns: number
       anyBudget,
       anyVersion,
       (realistic, arbitrary, budget, version) => {
-        const [world, table, fuzzed] = [new World(version), twins(budget, version), twins(budget)]
+        const world = new World(version)
+        const table = twins(budget, version)
+        const fuzzed = twins(budget)
         for (const [index, { movedMs, actions }] of realistic.entries())
           world.learn(applyEntry(table, index, movedMs, world.commands(actions, table.state.time + movedMs)))
         for (const [index, { movedMs, commands }] of arbitrary.entries()) applyEntry(fuzzed, index, movedMs, commands)

@@ -127,7 +127,9 @@ export class MixedCluster {
 
   /** Switches the members to `build` one by one. On the way, each of the two builds leads followers of the other. */
   async roll(build: Build, progress: () => Promise<void>, beforeLast = async () => {}): Promise<void> {
-    const [first, second, last] = [this.member(0), this.member(1), this.member(2)]
+    const first = this.member(0)
+    const second = this.member(1)
+    const last = this.member(2)
     await first.switchTo(build)
     await this.transferTo(first)
     await progress()
@@ -151,7 +153,8 @@ export class MixedCluster {
 
   /** Adds n4 and removes n1, so that the membership is known only from the log and the checkpoints. */
   async replaceFirstMember(build: Build): Promise<void> {
-    const [removed, added] = [this.member(0), await this.startJoiner('n4', build)]
+    const removed = this.member(0)
+    const added = await this.startJoiner('n4', build)
     const change = async (...args: readonly string[]): Promise<void> => {
       const { code, err } = await this.startCli(build, ['members', ...args]).exit
       if (code !== 0) throw new Error(`members ${args.join(' ')} exited with ${code}: ${err}`)
@@ -278,8 +281,10 @@ async function createCredentials(build: Build) {
     if (code !== 0) throw new Error(`${args.join(' ')} exited with ${code}: ${err}`)
     return out.trim()
   }
-  const [caFile, accessFile] = [join(directory, 'ca.pem'), join(directory, 'access.json')]
-  const [cert, key] = [join(directory, 'n1.pem'), join(directory, 'n1.key')]
+  const caFile = join(directory, 'ca.pem')
+  const accessFile = join(directory, 'access.json')
+  const cert = join(directory, 'n1.pem')
+  const key = join(directory, 'n1.key')
   await holdfast('tls', 'ca', '--dir', directory)
   await holdfast('tls', 'cert', 'n1', 'n2', 'n3', 'n4', 'n5', '--dir', directory)
   return {

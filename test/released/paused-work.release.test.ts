@@ -29,7 +29,8 @@ async function clusterFor(t: Test, build: Build) {
 for (const release of releases.filter((build) => isAtLeast(build, '0.4.0'))) {
   t.test(`schedulers of ${release.version} report the runs of a pause, and execute none of them later`, async (t) => {
     const { operator, connect, get } = await clusterFor(t, release)
-    const [begun, missed] = [[] as string[], new Set<string>()]
+    const begun = [] as string[]
+    const missed = new Set<string>()
     const onError = (error: unknown) => Object(error).details?.runs?.forEach((run: string) => missed.add(run))
     for (const _ of [1, 2]) connect().schedule('sync', '*/2 * * * * *', ({ run }) => begun.push(run.name), { onError })
     await until('a run has begun', async () => begun.length > 0)

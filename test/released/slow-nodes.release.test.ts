@@ -19,7 +19,8 @@ Object.defineProperty(Replica.prototype, 'fitness', {
     return { canServeClients: this.obstacle() === null }
   },
 })
-const [servers, oldServers] = [new SharedServers(), new SharedServers()]
+const servers = new SharedServers()
+const oldServers = new SharedServers()
 t.teardown(() => Promise.all([servers.close(), oldServers.close()]))
 
 const pauses = { kind: 'pauses', stoppedMs: 320, runningMs: 80 } satisfies Fault

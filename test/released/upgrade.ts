@@ -99,7 +99,9 @@ async function expectIncomplete(t: Test, member: Member, release: Build): Promis
 
 /** Runs `can-stop` against a node of each build, while only the last member still runs the release. */
 async function checkStops(t: Test, cluster: MixedCluster): Promise<void> {
-  const [upgraded, other, old] = [cluster.member(0), cluster.member(1), cluster.member(2)]
+  const upgraded = cluster.member(0)
+  const other = cluster.member(1)
+  const old = cluster.member(2)
   const canStop = async (at: Member, ...args: readonly string[]) =>
     cluster.startCli(current, ['can-stop', ...args, '--endpoints', at.url]).exit
   t.match(await canStop(upgraded, other.id, '--wait', '1m'), { code: 0 }, 'a member of the release counts')

@@ -172,7 +172,8 @@ t.test('the run of a killed scheduler is completed by a Node.js scheduler', asyn
 })
 
 t.test('each run is done once or reported, although a command hangs and the cluster stalls', async (t) => {
-  const [cron, flag] = ['*/4 * * * * *', `${cluster.directory}/has-hung`]
+  const cron = '*/4 * * * * *'
+  const flag = `${cluster.directory}/has-hung`
   const script = `if mkdir ${flag} 2>/dev/null; then echo hung; exec sleep 900; fi; echo "done $HOLDFAST_ONCE"`
   const cli = startCli(t, ['schedule', 'often', cron, '--max-hold', '6s', '--jitter', '500ms'], script)
   await cli.says(/hung/)
@@ -189,7 +190,8 @@ t.test('each run is done once or reported, although a command hangs and the clus
   for (const { node } of cluster.members) node.signal('SIGSTOP')
   const stalledAt = Date.now()
   await until('three periods have passed', async () => Date.now() > stalledAt + 13_000)
-  const [before, resumedAt] = [cli.output.out.length, Date.now()]
+  const before = cli.output.out.length
+  const resumedAt = Date.now()
   for (const { node } of cluster.members) node.signal('SIGCONT')
   const runsIn = (text: string) => [...text.matchAll(/^done (.*)\n/gm)].map(([, run = '']) => run)
   await until('the job goes on', async () => runsIn(cli.output.out.slice(before)).length > 0)

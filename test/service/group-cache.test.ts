@@ -12,7 +12,8 @@ t.test('a reading is shared until a member, a holder or a waiter of the group ch
   assert(replica !== null, 'the node runs')
   const cache = new GroupCache()
   const session = await openSession(app, { ttlMs: 600_000 })
-  const [memberLock, partition] = [`g/workers/${session}`, 'g/partitions/0']
+  const memberLock = `g/workers/${session}`
+  const partition = 'g/partitions/0'
   const tokens = { member: 0, partition: 0 }
   const changes = {
     'a join': async () => (tokens.member = tokenOf(await acquire(app, memberLock, { session }))),

@@ -64,7 +64,9 @@ const fillers: Readonly<Record<Exclude<QuotaLimit, 'attempts'>, Filler>> = {
   sessions: () => (count) => opening({ ttlMs: 60_000, requestId: `s${count}`, submittedAt: 0 }),
   sessionless: (table) => (count) => table.acquireCommand({ lock: `l${count}` }),
   perSession: (table) => {
-    const [, session] = [table.open(), table.open(), table.open()]
+    table.open()
+    const session = table.open()
+    table.open()
     return (count) => table.acquireCommand({ lock: `l${count}`, session })
   },
   remembered: (table) => (count) => {
@@ -137,7 +139,8 @@ t.test('measuring reads no session, lock or job that is far from its limit', asy
 
 t.test('a session or queue that was near its limit is forgotten when it empties', async (t) => {
   const table = new Table({ perSessionMax: 20, waitersPerLockMax: 20 })
-  const [holder, session] = [table.open(), table.open()]
+  const holder = table.open()
+  const session = table.open()
   table.hold({ session: holder })
   table.acquire({ session, waitMs: 60_000 })
   for (let count = 0; count < 10; count++) table.acquire({ session, waitMs: 60_000, others: [`y${count}`] })

@@ -75,7 +75,8 @@ export async function startKeyCluster(t: Test, { identities, ...options }: Optio
     service.authorizer.identities?.confirm()
     const commands: UnstampedCommand[] = []
     const counts = { reads: 0 }
-    const [call, read] = [replica.call.bind(replica), replica.read.bind(replica)]
+    const call = replica.call.bind(replica)
+    const read = replica.read.bind(replica)
     replica.call = (request) => (commands.push(request.command), call(request))
     replica.read = (request) => (counts.reads++, read(request))
 

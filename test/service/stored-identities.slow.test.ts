@@ -56,7 +56,8 @@ t.test('the revision that a node has applied and used never decreases', async (t
         }
         await time.advance(action === 'heal' ? 2000 : 300)
         for (const each of nodes) {
-          const [revision, before] = [await revisionAt(each, admin.key), highest.get(each) ?? 0]
+          const revision = await revisionAt(each, admin.key)
+          const before = highest.get(each) ?? 0
           if (revision === null) continue
           if (revision < before) throw new Error(`${each.member.id} has gone from revision ${before} to ${revision}`)
           // A node may use a revision from its log that is never committed, and has not applied that one.

@@ -339,7 +339,8 @@ t.test('clients that reconnect in a loop displace only each other, and reduce no
   }
   const logIn = (socket: PassThrough, name: Name) => service.connections.assign(socket, callers.get(name) as Caller)
   for (let count = 0; count < 36; count++) logIn(open('hog'), 'hog')
-  const [probe, slow] = [open('kubelet'), open('other')]
+  const probe = open('kubelet')
+  const slow = open('other')
   for (let count = 0; count < 10; count++) t.match(logIn(open(`hog-${count}`), 'hog'), overloaded('connections'))
   t.same([probe.destroyed, slow.destroyed], [false, false], 'connections beyond the quota are closed first')
   t.equal(logIn(slow, 'other'), null)

@@ -99,7 +99,9 @@ const manner: SeedOptions = {
 }
 
 /** The time limits for `--shrink` and for each automatic shrink, and the maximum number of automatic shrinks. */
-const [shrinkMs, autoShrinkMs, autoShrinksMax] = [600_000, 60_000, 3]
+const shrinkMs = 600_000
+const autoShrinkMs = 60_000
+const autoShrinksMax = 3
 
 // Node.js would exit with 1, which must mean a violation.
 process.on('uncaughtException', (error) => {

@@ -145,7 +145,8 @@ void t.test('no write is confirmed once a loss is known, although the mtime has 
 void t.test('rotations, compactions, a symbolic link, a backup and unneeded files are no loss', async (t) => {
   const observer = { pollMs: 5, deleted: (finding: string) => t.fail(finding), warn: () => {} }
   const { directory, store } = await openLog(t, { writeBufferBytes: 64 * 1024, observer })
-  const [log, table] = [newest(directory, '.log'), newest(directory, '.ldb')]
+  const log = newest(directory, '.log')
+  const table = newest(directory, '.ldb')
   renameSync(directory, `${directory}-moved`)
   symlinkSync(`${directory}-moved`, directory)
   copyOf(`${directory}-moved`, 'backup')

@@ -65,7 +65,8 @@ t.test('a batch that is missing before a later one is damage', async (t) => {
   const { file: before, ring } = secondRound()
   const between = withRecord(before, ring, 6, 'x'.repeat(1300))
   const after = withRecord(between, ring, 7, 'b7')
-  const [sixth, seventh] = [changedSectors(before, between), changedSectors(between, after)]
+  const sixth = changedSectors(before, between)
+  const seventh = changedSectors(between, after)
   const error = { name: 'DamagedError', message: /it holds batch 7, but batch 6 is lost/ }
   for (const lost of [...sixth.slice(0, 3).map((at) => [at]), sixth]) {
     const kept = sixth.filter((at) => !lost.includes(at))

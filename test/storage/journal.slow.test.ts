@@ -404,7 +404,8 @@ t.test('S3 with random batches, reads and crashes, the store has what the memory
   const random = createRandom(seed)
   const model = new MemoryDisk({ schedule: (_, run) => void setImmediate(run), random: () => 0 })
   const directory = join(temporaryDirectory(t), 'log')
-  let [store, expected] = [await openLevelLogStore(directory), model.openLog()]
+  let store = await openLevelLogStore(directory)
+  let expected = model.openLog()
   await Promise.all([write(store, firstBatch()), write(expected, firstBatch())])
   const writes = await DelayedWrites.install(t, random.fork('delays'))
   // Only a few writes meet a real power cut, but the files must be ready for one at each of them.
@@ -442,7 +443,8 @@ t.test('S3 with random batches, reads and crashes, the store has what the memory
     if (isCrash) writeFileSync(join(directory, 'witness'), witness)
     store = await writes.during(() => openLevelLogStore(directory))
     expected = model.openLog()
-    const [found, wanted] = [await readWhole(store), await readWhole(expected)]
+    const found = await readWhole(store)
+    const wanted = await readWhole(expected)
     t.same([wrongReads, found.stored], [0, wanted.stored], `seed ${seed}, round ${round}`)
     t.ok(JSON.stringify(found.entries) === JSON.stringify(wanted.entries))
   }

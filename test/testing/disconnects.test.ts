@@ -9,7 +9,8 @@ const waiters = async (name: string) => (await observer.inspect(name)).queueLeng
 
 /** Queues a new client behind a holder. */
 async function queue(name: string) {
-  const [client, abort] = [cluster.client(), new AbortController()]
+  const client = cluster.client()
+  const abort = new AbortController()
   await observer.acquire(name)
   client.acquire(name, { waitMs: 40_000, signal: abort.signal }).catch(() => {})
   await cluster.advance(1)

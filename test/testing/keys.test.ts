@@ -22,7 +22,8 @@ t.test(
   'the lock of a revoked key lasts until its promised deadline, and its holder then learns why it ended',
   async (t) => {
     await using cluster = await TestCluster.start({ time: 'virtual', identities })
-    const [ann, bob] = [cluster.client({ key: cluster.keyOf('ann') }), cluster.client({ key: cluster.keyOf('bob') })]
+    const ann = cluster.client({ key: cluster.keyOf('ann') })
+    const bob = cluster.client({ key: cluster.keyOf('bob') })
     const lock = await ann.acquire('a/x', { ttlMs: 10_000 })
     await bob.acquire('a/y')
     const refused = t.rejects((await ann.session()).acquire('a/y', { waitMs: 60_000 }), { code: 'unauthenticated' })
@@ -45,7 +46,8 @@ t.test('a watch outlasts a rejected key if the key comes from a file, which may 
   const keyFile = join(t.testdir({ key: cluster.keyOf('old') }), 'key')
   const troubles: Trouble[] = []
   const client = cluster.client({ keyFile, onTrouble: (trouble) => troubles.push(trouble) })
-  const [leaders, events] = [client.observe('db'), client.watch('db', { state: false })]
+  const leaders = client.observe('db')
+  const events = client.watch('db', { state: false })
   const withFixedKey = cluster.client({ key: cluster.keyOf('old') }).observe('db')
   await Promise.all([leaders.next(), withFixedKey.next(), events.next(), events.next()])
 

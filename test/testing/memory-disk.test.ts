@@ -163,7 +163,8 @@ t.test('log, state and reads can be stalled separately', async (t) => {
   const isDone = { log: false, state: false, read: false }
   for (const stalled of ['log', 'state', 'read'] as const) {
     const { disk, runAll } = heldDisk()
-    const [log, state] = [disk.openLog(), disk.openState()]
+    const log = disk.openLog()
+    const state = disk.openState()
     log.write(firstWrite, () => undefined)
     runAll()
     disk.stall(stalled)

@@ -13,7 +13,8 @@ import type { Report } from '../support/tls/test-certificates.ts'
 t.test('a new certificate is used once its key file matches, and the old one until then', async (t) => {
   t.testdir()
   const ours = await authority()
-  const [first, second] = [await certificate(ours, ['n1']), await certificate(ours, ['n1'])]
+  const first = await certificate(ours, ['n1'])
+  const second = await certificate(ours, ['n1'])
   const files = writeCredentials(t, 'n1', first, ours.certificate)
   const reports: Report[] = []
   const kept = await openCredentials(files, 'n1', { reports })
@@ -61,7 +62,8 @@ t.test(
   'files that fail the trial handshake stop the start, unless TLS is optional, and are never reloaded',
   async (t) => {
     t.testdir()
-    const [ours, other] = [await authority(), await authority('other')]
+    const ours = await authority()
+    const other = await authority('other')
     const own = await certificate(ours, ['n1'])
     const kept = await openCredentials(writeCredentials(t, 'n1', own, ours.certificate), 'n1')
     const before = kept.current

@@ -48,7 +48,8 @@ await t.test('the printed program', { timeout }, async (t) => checkHandler(t, ba
 
 await t.test('transfers in both directions and deposits add up', { timeout }, async (t) => {
   const program = await start(t, [], printed('Transfer between two accounts', 'python'))
-  const [left, right] = [await bank.openAccount(100), await bank.openAccount(100)]
+  const left = await bank.openAccount(100)
+  const right = await bank.openAccount(100)
   const paths = [
     `/accounts/${left.id}/transfers?to=${right.id}&amount=3`,
     `/accounts/${right.id}/transfers?to=${left.id}&amount=1`,

@@ -43,7 +43,8 @@ export async function depositConcurrently(bank: Bank, program: Program): Promise
 
 /** If waiters used up the threads or the connection pool, fewer than sixty would ever reach the queue. */
 export async function checkWaiters(t: Test, bank: Bank, program: Program): Promise<void> {
-  const [busy, other] = [await bank.openAccount(), await bank.openAccount()]
+  const busy = await bank.openAccount()
+  const other = await bank.openAccount()
   const lock = await bank.client.acquire(busy.lockName)
   const waiting = sendDeposits(program, busy, callers)
   await until('all requests wait at once', async () => (await bank.waiters(busy)) === callers)
@@ -78,7 +79,8 @@ export function sendAbandonedDeposit(program: Program, account: Account): { disc
 }
 
 async function checkDisconnects(t: Test, bank: Bank, program: Program): Promise<void> {
-  const [account, other] = [await bank.openAccount(), await bank.openAccount()]
+  const account = await bank.openAccount()
+  const other = await bank.openAccount()
   await bank.pauseCommits(account)
   const holder = sendAbandonedDeposit(program, account)
   await bank.untilBlocked()

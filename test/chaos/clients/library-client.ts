@@ -85,7 +85,9 @@ export class LibraryClient implements AsyncDisposable {
     const end = instant() + (random.chance(0.3) ? random.between(10_000, 20_000) : random.exponential(400))
     // The abort signal fires from a timer, and timers fire in deadline order. So after each sleep, the signal had not
     // been due before that sleep was. Its exact deadline is unknown, but is later than the second-to-last check.
-    let [surely, beforeLast, last] = [0, 0, instant()]
+    let surely = 0
+    let beforeLast = 0
+    let last = instant()
     while (last < end && !isOver()) {
       await pause(checkEveryMs)
       if (signal.aborted) break

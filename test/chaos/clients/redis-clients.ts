@@ -26,7 +26,8 @@ interface HeldKey {
 // The package's `exports` field hides its type declarations from a plain import.
 const { default: Redlock }: typeof RedlockModule = createRequire(import.meta.url)('redlock')
 const ttlMs = 8000
-const [workers, keys] = [12, 6]
+const workers = 12
+const keys = 6
 const timeoutsMs = [100, 250, 1000, 2000]
 
 const { name, sentinels, seed }: RedisPlan = JSON.parse(process.argv[2] ?? '')

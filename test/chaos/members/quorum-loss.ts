@@ -109,7 +109,8 @@ async function acquire(node: ClusterNode, lock: string, lease: typeof longLease)
   const sentAt = performance.now()
   const request = { body: { ...lease, waitMs: 1000 }, timeoutMs: 5000 }
   const { status, body } = await call(lockUrl(node.url, lock, 'acquire'), request)
-  const [from, validUntil] = [performance.now(), sentAt + Number(body['validForMs'])]
+  const from = performance.now()
+  const validUntil = sentAt + Number(body['validForMs'])
   if (status !== 200 || from >= validUntil) return null
   const hold = { lock, token: Number(body['token']), from, until: validUntil + lease.lockDelayMs }
   holds.push(hold)

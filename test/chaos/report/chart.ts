@@ -67,7 +67,8 @@ function barRows(round: RoundResult): readonly Row[] {
   const bar = (kind: string, { from, until, what, detail }: Span): string => {
     const lasted = secondsOf(Math.min(until, lastedMs) - from)
     const title = `${secondsOf(from)}: ${detail === '' ? what : detail}, for ${lasted}`
-    const [x, end] = [across(from), across(until)]
+    const x = across(from)
+    const end = across(until)
     const place = { x: x.toFixed(1), width: Math.max(1.5, end - x).toFixed(1), height: barHeight }
     return element('rect', { class: kind, ...place }, element('title', {}, text(title)))
   }
@@ -114,7 +115,8 @@ function releaseRow(buckets: readonly Bucket[]): Row {
     Math.log(Math.max(ms, releaseMs.least) / releaseMs.least) / Math.log(releaseMs.most / releaseMs.least)
   const bars = buckets.flatMap(({ releasesMs }, at) => {
     if (releasesMs.length === 0) return []
-    const [from, to] = [height(percentile(releasesMs, 0.5)), height(percentile(releasesMs, 0.99))]
+    const from = height(percentile(releasesMs, 0.5))
+    const to = height(percentile(releasesMs, 0.99))
     return [column(at, { class: 'releases', from, to: Math.max(to, from + 0.03) })]
   })
   const lines = [10, 100, 1000, 10_000].map((ms) => {
@@ -132,6 +134,7 @@ function column(
 ): string {
   const each = (width - left - right) / parts
   const place = { x: (left + at * each).toFixed(1), width: (each * 0.8).toFixed(1) }
-  const [y, height] = [curveHeight * (1 - to), curveHeight * (to - from)]
+  const y = curveHeight * (1 - to)
+  const height = curveHeight * (to - from)
   return element('rect', { class: kind, ...place, y: y.toFixed(1), height: height.toFixed(1) })
 }

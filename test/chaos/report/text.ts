@@ -53,7 +53,8 @@ function memberMark(id: string, spans: readonly Span[]): string {
 /** Scales each value between the minimum and the maximum; blank where there is none. */
 function heightsOf(values: readonly number[]): (column: number) => string {
   const known = values.filter(Number.isFinite)
-  const [least, greatest] = [Math.min(...known), Math.max(...known)]
+  const least = Math.min(...known)
+  const greatest = Math.max(...known)
   return (column) => {
     const share = ((values[column] ?? NaN) - least) / (greatest - least || 1)
     return heights[Math.round(share * (heights.length - 1))] ?? ' '

@@ -45,7 +45,8 @@ const withBystanders = `
 export async function startWithBystanders(t: Test, setting: Pick<Setting, 'hasTerminal' | 'url'>, flags: string) {
   const script = new Script(t, { tool: 'run', shell: 'bash', ...setting }, `export FLAGS='${flags}'${withBystanders}`)
   const pidsIn = (...files: string[]) => Promise.all(files.map((file) => script.pidIn(file)))
-  const [bystanders, descendants] = [await pidsIn('bystander', 'reader'), await pidsIn('orphan', 'su')]
+  const bystanders = await pidsIn('bystander', 'reader')
+  const descendants = await pidsIn('orphan', 'su')
   return { script, run: await script.pidIn('a.pid'), bystanders, descendants }
 }
 

@@ -76,7 +76,8 @@ export class Script {
   /** Waits until the command has created the file `ready`, and `lock` has finished starting it. */
   async ready(name = 'a'): Promise<void> {
     await until('the command is ready', async () => existsSync(join(this.#directory, 'ready')))
-    const [parent, processes] = [await this.pidIn(`${name}.pid`), new ProcFs('/proc')]
+    const parent = await this.pidIn(`${name}.pid`)
+    const processes = new ProcFs('/proc')
     // At a terminal, `run` has three children: its watchdog, the command and its signal probe.
     if (this.#setting.tool === 'run' && this.#setting.hasTerminal)
       await until(

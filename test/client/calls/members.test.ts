@@ -4,7 +4,10 @@ import type { ClientOptions } from '../../../src/client/shared/types.ts'
 import type { ScriptedResult } from '../../support/client/virtual-environment.ts'
 import { a, b, c, heldGrant, released, start } from './scripted-endpoints.ts'
 
-const [d, e, f, proxy] = ['http://d:7101', 'http://e:7101', 'http://f:7101', 'http://proxy']
+const d = 'http://d:7101'
+const e = 'http://e:7101'
+const f = 'http://f:7101'
+const proxy = 'http://proxy'
 
 /** The members and the proxy respond, unless `exceptions` says otherwise. All other addresses are silent. */
 function clusterOf(members: string[], options: Partial<ClientOptions> = {}) {
@@ -78,7 +81,8 @@ t.test('learned addresses that lead to another cluster are ignored, however many
 })
 
 t.test('a client with TLS endpoints learns only well-formed TLS addresses, and a bounded number', async (t) => {
-  const [own, other] = ['https://a:7101', 'https://b:7101']
+  const own = 'https://a:7101'
+  const other = 'https://b:7101'
   const cluster = clusterOf([own, d, 'https://user@c', 'ftp://c', '', other], { endpoints: [own] })
   await cluster.call()
   t.same(cluster.operations.endpoints, [own, other])

@@ -68,10 +68,8 @@ t.test('every interrupted attempt is first reported with its cause, and to an ol
   const release = () => world.run(operations.release({ outcome: 'interrupted', cause: 'stopped', ...heldGrant }))
   await release()
   await release()
-  const [full, reduced] = [
-    ['interrupted', 'stopped'],
-    ['failed', undefined],
-  ]
+  const full = ['interrupted', 'stopped']
+  const reduced = ['failed', undefined]
   t.strictSame(
     world.sent.map(({ fields }) => [fields['outcome'], fields['cause']]),
     [full, reduced, full, reduced],

@@ -5,7 +5,9 @@ import type { ClientOptions } from '../../../src/client/shared/types.ts'
 import { VirtualEnvironment } from '../../support/client/virtual-environment.ts'
 import type { ScriptedResult, SentRequest } from '../../support/client/virtual-environment.ts'
 
-export const [a, b, c] = ['http://a:7101', 'http://b:7101', 'http://c:7101']
+export const a = 'http://a:7101'
+export const b = 'http://b:7101'
+export const c = 'http://c:7101'
 export const endpoints = [a, b, c]
 export const released = { status: 200, body: { lock: 'x', token: 5, released: true } }
 export const heldGrant = { lock: 'x', token: 5 }

@@ -101,7 +101,9 @@ t.test(
   async (t) => {
     await using client = cluster.client({ ttlMs })
     const session = await client.session()
-    const [a, b, c] = [await session.acquire('a'), await session.acquire('b'), await client.acquire('c')]
+    const a = await session.acquire('a')
+    const b = await session.acquire('b')
+    const c = await client.acquire('c')
     const waiting = session.acquire('c')
     await cluster.breakLock(a)
     await cluster.advance(ttlMs / 3 + 100)

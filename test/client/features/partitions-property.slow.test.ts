@@ -250,7 +250,8 @@ async function inject(world: World, { kind, index, settings, count, lastsMs, the
 /** Makes one change to a settled group, and checks which partitions move, and how soon. */
 async function measure(world: World, { kind, index, settings, hasElection }: Generated<typeof changes>) {
   const before = world.processes.flatMap((process) => world.runningIn(process))
-  const [callCount, changedAt] = [world.calls.length, world.cluster.now()]
+  const callCount = world.calls.length
+  const changedAt = world.cluster.now()
   const isJoin = kind === 'join' || world.processes.length === 1
   const isCrash = !isJoin && (kind === 'crash' || kind === 'power loss')
   const changed = isJoin ? world.join(settings) : world.pick(index)

@@ -62,10 +62,8 @@ for (const how of ['stop', 'close', 'signal'] as const) {
     const { cluster, errors, join } = await groupOf(t)
     const { work, finish } = slowWork(0)
     const abort = new AbortController()
-    const [a, b] = [
-      join('a', 2, { work, signal: abort.signal }),
-      join('b', ['0', '1'], { signal: AbortSignal.abort() }),
-    ]
+    const a = join('a', 2, { work, signal: abort.signal })
+    const b = join('b', ['0', '1'], { signal: AbortSignal.abort() })
     await cluster.untilBalanced([a])
     if (how === 'signal') abort.abort()
     const ended = how === 'close' ? a.client.close() : how === 'stop' ? a.stop() : null
@@ -418,7 +416,8 @@ t.test('a healthy new worker gets its share of the running partitions during a c
 
 t.test('a process that restarts after one crash inherits its partitions, and nothing else moves', async (t) => {
   const { cluster, log, join } = await groupOf(t)
-  const [a, b] = [join('a', 4, { ttlMs: 10_000 }), join('b', 4, { ttlMs: 10_000 })]
+  const a = join('a', 4, { ttlMs: 10_000 })
+  const b = join('b', 4, { ttlMs: 10_000 })
   await cluster.untilBalanced([a, b])
   const inherited = b.partitions
   log.length = 0
@@ -445,7 +444,9 @@ t.test('a worker without events reports that, and joins only when they arrive', 
 t.test('a member that loses its events keeps its partitions, and the others take what it does not claim', async (t) => {
   const { cluster, join } = await groupOf(t)
   const blockEvents = eventBlocker(t)
-  const [a, b, c] = [join('a', 6), join('b', 6), join('c', 6)]
+  const a = join('a', 6)
+  const b = join('b', 6)
+  const c = join('c', 6)
   await cluster.untilBalanced([a, b, c])
   const unblock = await blockEvents(b.client)
   await c.stop()

@@ -20,7 +20,8 @@ async function start() {
 
 t.test('rejected and waiting callers learn who paused a lock, why and until when', async (t) => {
   await using cluster = await start()
-  const [ops, app] = [cluster.as('ops'), cluster.as('app')]
+  const ops = cluster.as('ops')
+  const app = cluster.as('app')
   await cluster.until(ops.pause('deploy/', { reason: 'release\nfreeze', durationMs: 200_000 }))
   const pause = { scope: 'deploy/', reason: 'release\nfreeze', identity: 'ops', owner: 'ops-1', endsAt: String }
   const message = /paused by ops \("ops-1"\) until 2\d.*Z: "release\\nfreeze"/
@@ -45,7 +46,8 @@ t.test('rejected and waiting callers learn who paused a lock, why and until when
 
 t.test('pausing and resuming need the operate permission on the whole scope', async (t) => {
   await using cluster = await start()
-  const [ops, team] = [cluster.as('ops'), cluster.as('team')]
+  const ops = cluster.as('ops')
+  const team = cluster.as('team')
   for (const scope of ['*', 'team*', 'team', 'solo*', 'other/']) {
     await t.rejects(cluster.until(team.pause(scope)), { code: 'forbidden' }, scope)
     await t.rejects(cluster.until(team.resume(scope)), { code: 'forbidden' }, scope)
@@ -61,7 +63,8 @@ t.test('pausing and resuming need the operate permission on the whole scope', as
 
 t.test('a pause revokes the holders of more locks than one page lists, and waits for them', async (t) => {
   await using cluster = await start()
-  const [ops, app] = [cluster.as('ops'), cluster.as('app')]
+  const ops = cluster.as('ops')
+  const app = cluster.as('app')
   const names = Array.from({ length: 120 }, (_, index) => `work/${index}`)
   const locks = await cluster.until(
     Promise.all([

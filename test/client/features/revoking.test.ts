@@ -64,7 +64,8 @@ t.test(
 t.test('a session and its other locks outlive a revoked lock', async (t) => {
   await using client = cluster.client({ ttlMs })
   const session = await client.session()
-  const [a, b] = [await session.acquire('a'), await session.acquire('b')]
+  const a = await session.acquire('a')
+  const b = await session.acquire('b')
   await revoke('a')
   await cluster.advance(3 * ttlMs)
   t.same(

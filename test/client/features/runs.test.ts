@@ -29,7 +29,9 @@ t.test('the first caller fails, the second completes the run, and the third lear
 
 t.test('a run is not done by disposing, closing or losing its lock', async (t) => {
   const asked = { once, maxAttempts: 10 }
-  const [closing, adopting, session] = [cluster.client(), cluster.client(), await client.session()]
+  const closing = cluster.client()
+  const adopting = cluster.client()
+  const session = await client.session()
   await (await client.acquire('left', asked))[Symbol.asyncDispose]()
   await closing.acquire('left', asked)
   await closing.close()
@@ -93,7 +95,8 @@ t.test(
 
 t.test('H50 a paused holder can still report "done", but not after another attempt has started', async (t) => {
   const slow = cluster.client({ ttlMs: 1_000 })
-  const [alone, overtaken] = [await slow.acquire('late', { once }), await slow.acquire('later', { once })]
+  const alone = await slow.acquire('late', { once })
+  const overtaken = await slow.acquire('later', { once })
   const paused = await cluster.pauseHolder(alone)
   await cluster.until(client.acquire('later', { once }))
   paused.resume()
@@ -106,7 +109,8 @@ t.test('H50 a paused holder can still report "done", but not after another attem
 t.test('a retried release keeps its original outcome', async (t) => {
   const cutOff = cluster.client({ timeoutMs: 500 })
   const session = await cutOff.session()
-  const [failed, done] = [await session.acquire('failed', { once }), await cutOff.acquire('done', { once })]
+  const failed = await session.acquire('failed', { once })
+  const done = await cutOff.acquire('done', { once })
   const partition = cluster.partition([cutOff])
   await t.rejects(cluster.until(failed.release({ outcome: 'failed' })), { code: 'outcome_unknown' })
   await t.rejects(cluster.until(done.release()), { code: 'outcome_unknown' })
@@ -120,7 +124,8 @@ t.test('a retried release keeps its original outcome', async (t) => {
 })
 
 t.test('a grant that came too late to be used does not finish its run', async (t) => {
-  const [first, slow] = [await client.acquire('unused', { once }), cluster.client({ ttlMs: 1_000 })]
+  const first = await client.acquire('unused', { once })
+  const slow = cluster.client({ ttlMs: 1_000 })
   const second = slow.acquire('unused', { once })
   await cluster.advance(10)
   const partition = cluster.partition([slow])

@@ -8,7 +8,11 @@ import { TestCluster } from '../../../src/testing/index.ts'
 import { fc } from '../../support/fast-check.ts'
 import { runCount } from '../../support/run-count.ts'
 
-const [periodMs, periods, ttlMs, retryMs, maxHoldMs] = [20_000, 3, 2_000, 1_000, 28_000]
+const periodMs = 20_000
+const periods = 3
+const ttlMs = 2_000
+const retryMs = 1_000
+const maxHoldMs = 28_000
 const epoch = Date.parse('2030-01-01T00:00:00Z')
 const when = (after: Date) => new Date((Math.floor(after.getTime() / periodMs) + 1) * periodMs)
 

@@ -159,7 +159,9 @@ for (const how of ['stop', 'close'])
     const { begun, errors, start } = jobOf(t)
     const end = ({ client, schedule }: ReturnType<typeof start>) =>
       cluster.until<unknown>(how === 'stop' ? schedule.stop() : client.close())
-    const [early, late, catchingUp] = [start(), start(), start({ catchUpMs: 3_600_000 })]
+    const early = start()
+    const late = start()
+    const catchingUp = start({ catchUpMs: 3_600_000 })
     await cluster.advance(2_000)
     const lock = await start({ work: untilAborted }).client.acquire(t.name)
     await jumpTo('2026-12-25T23:59:00Z')

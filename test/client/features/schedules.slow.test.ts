@@ -558,7 +558,8 @@ t.test(
 
 for (const gap of ['a restart', 'a jump of the clock', 'a jump of the clock and a stop'] as const)
   t.test(`the runs missed in a week are named in short turns of the event loop, after ${gap}`, async (t) => {
-    let [calls, most] = [0, 0]
+    let calls = 0
+    let most = 0
     const everyMinute = (after: Date) => (calls++, new Date((Math.floor(after.getTime() / 60_000) + 1) * 60_000))
     const { start, begun, errors } = jobOf(t, everyMinute)
     const { schedule } = start()

@@ -21,8 +21,10 @@ t.test('readers share a lock; a writer waits for all of them', async (t) => {
 
 t.test('when one reader loses a shared lock, the other readers keep it', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual' })
-  const [one, other] = [cluster.client(), cluster.client()]
-  const [first, second] = [await one.acquire('a', { mode: 'shared' }), await other.acquire('a', { mode: 'shared' })]
+  const one = cluster.client()
+  const other = cluster.client()
+  const first = await one.acquire('a', { mode: 'shared' })
+  const second = await other.acquire('a', { mode: 'shared' })
   await cluster.loseLock(second)
   t.equal(second.signal.aborted, true)
   first.assertHeld()
@@ -33,7 +35,8 @@ t.test('when one reader loses a shared lock, the other readers keep it', async (
 t.test('a semaphore limits concurrent work to its number of permits', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const client = cluster.client()
-  let [now, most] = [0, 0]
+  let now = 0
+  let most = 0
   const work = async (): Promise<void> => {
     most = Math.max(most, ++now)
     await cluster.advance(10)

@@ -20,7 +20,9 @@ const quietMs = 8000
 /** A pause, quarantine, backoff or cooldown of this length outlasts the scenario. */
 const hour = 3_600_000
 
-const [election, job, group] = ['primary', 'report', 'orders']
+const election = 'primary'
+const job = 'report'
+const group = 'orders'
 const partitions = [0, 1, 2].map((partition) => `${group}/partitions/${partition}`)
 const locks = [election, job, ...partitions]
 
@@ -147,7 +149,8 @@ async function checkElection(world: World): Promise<void> {
   const leader = await world.operator.leader(election)
   assert.equal(leader?.owner, world.workOn(election)?.owner, '`leader` names the process that leads')
   assert.deepEqual(world.observed.at(-1), leader, '`observe` agrees with `leader`')
-  const [observed, observing] = [[], new AbortController()]
+  const observed: (LeaderInfo | null)[] = []
+  const observing = new AbortController()
   void collect(world.operator.observe(election, { signal: observing.signal }), observed)
   await world.cluster.advance(1)
   observing.abort()

@@ -20,7 +20,8 @@ t.test(
   'a watch gets every event once, whichever node crashes or is cut off, and after a partition of its own',
   async (t) => {
     await using cluster = await TestCluster.start({ time: 'virtual' })
-    const [worker, watcher] = [cluster.client({ onTrouble: () => {} }), cluster.client({ onTrouble: () => {} })]
+    const worker = cluster.client({ onTrouble: () => {} })
+    const watcher = cluster.client({ onTrouble: () => {} })
     const { seen, ended } = collect(watcher.watch({ prefix: 'a+b c/' }))
     const expected = ['reset']
     const work = async (name: string): Promise<void> => {

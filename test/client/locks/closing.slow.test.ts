@@ -82,7 +82,8 @@ t.test('close() also reports the session of a long wait if closing it was not co
 
 t.test('a lock that is granted while the client closes is released', async (t) => {
   const { client, free, intercept: meddle, leases } = await startWorld(t)
-  const [asked, go] = [gate(), gate()]
+  const asked = gate()
+  const go = gate()
   meddle(async ({ path }, pass) => {
     const response = await pass()
     if (!path.endsWith('/acquire')) return response
@@ -175,7 +176,9 @@ async function inTicks(count: number, run: () => void): Promise<void> {
 
 t.test('close() tells work under a lock to stop, and keeps the lock until the work has ended', async (t) => {
   const { client, holders } = await startWorld(t)
-  const [begun, told, windDown] = [gate(), gate(), gate()]
+  const begun = gate()
+  const told = gate()
+  const windDown = gate()
   const working = client.withLock('job', async ({ signal }) => {
     begun.open()
     await wait(100_000, null, { signal }).catch(() => {})
@@ -195,7 +198,8 @@ t.test('close() tells work under a lock to stop, and keeps the lock until the wo
 
 t.test('if work does not end in time, close() leaves its lock held and reports it', async (t) => {
   const { client, holders, leases } = await startWorld(t)
-  const [begun, never] = [gate(), gate()]
+  const begun = gate()
+  const never = gate()
   const working = client.withLock('stubborn', () => {
     begun.open()
     return never.opened

@@ -26,7 +26,8 @@ t.test('work runs while its client leads, and again after leadership was lost an
 
 t.test('a closing client waits for the work of a leader, and nothing is thrown', async (t) => {
   const { client, holders } = await startWorld(t)
-  const [begun, end] = [gate(), gate()]
+  const begun = gate()
+  const end = gate()
   const leading = client.lead('slow', async ({ signal }) => {
     begun.open()
     await untilAborted(signal).catch(() => {})
@@ -45,7 +46,8 @@ t.test('a closing client waits for the work of a leader, and nothing is thrown',
 t.test('if the work throws, the error is reported and another candidate may lead', async (t) => {
   const { client, other, queued } = await startWorld(t)
   const errors: unknown[] = []
-  const [isNext, fail] = [gate(), gate()]
+  const isNext = gate()
+  const fail = gate()
   let terms = 0
   const work = async (): Promise<void> => {
     terms++

@@ -59,7 +59,8 @@ t.test('close() first aborts the signals of the session’s locks, then ends its
 t.test('when a session is lost, so are its locks and waits', async (t) => {
   const { client, other, leases, queued } = await startWorld(t)
   const session = await client.session()
-  const [a, b] = [await session.acquire('a'), await session.acquire('b')]
+  const a = await session.acquire('a')
+  const b = await session.acquire('b')
   await other().acquire('c')
   const waiting = session.acquire('c')
   await queued('c', 1)
@@ -78,7 +79,8 @@ t.test('when a session is lost, so are its locks and waits', async (t) => {
 t.test('if another client releases a lock of a session, only that lock is lost', async (t) => {
   const { client, leases, member } = await startWorld(t)
   const session = await client.session()
-  const [kept, taken] = [await session.acquire('kept'), await session.acquire('taken')]
+  const kept = await session.acquire('kept')
+  const taken = await session.acquire('taken')
   const payload = { token: taken.token }
   await member.app.inject({ method: 'POST', url: '/v1/locks/taken/release', payload })
   const aborted = once(taken.signal, 'abort')
@@ -110,7 +112,8 @@ t.test('a lock that the client itself releases does not count as lost, however l
   const { client, leases, intercept: meddle, sent, free } = await startWorld(t)
   const session = await client.session({ onLost: 'exit' })
   const lock = await session.acquire('given back')
-  const [answered, compared] = [gate(), gate()]
+  const answered = gate()
+  const compared = gate()
   meddle(async ({ method, path }, go) => {
     const response = await go()
     if (path.endsWith('/release')) await answered.opened
@@ -144,7 +147,8 @@ t.test('when the deadline of a session passes, its locks are lost', async (t) =>
 t.test('a grant that arrives while its session closes is released', async (t) => {
   const { client, intercept: meddle, free } = await startWorld(t)
   const session = await client.session()
-  const [asked, go] = [gate(), gate()]
+  const asked = gate()
+  const go = gate()
   meddle(async ({ path }, pass) => {
     const response = await pass()
     if (!path.endsWith('/acquire')) return response

@@ -82,7 +82,8 @@ t.test('if the work fails for another reason, its error is thrown although the l
 t.test('the signal of the caller stops the work, and the lock is held until the work has ended', async (t) => {
   const { client, holders } = await startWorld(t)
   const abort = new AbortController()
-  const [windingDown, windDown] = [gate(), gate()]
+  const windingDown = gate()
+  const windDown = gate()
   const working = client.withLock('caller', { signal: abort.signal }, async ({ signal, lock }) => {
     setImmediate(() => abort.abort('no more'))
     await wait(100_000, null, { signal }).catch(() => {})

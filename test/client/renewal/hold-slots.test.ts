@@ -98,7 +98,8 @@ t.test('the thread ends up with exactly the held leases, even if they share a sl
   fc.assert(
     fc.property(steps, (steps) => {
       const port = openPort()
-      const [held, renewed] = [new Set<number>(), new Set<number>()]
+      const held = new Set<number>()
+      const renewed = new Set<number>()
       const ids: number[] = []
       const receive = (count: number) => {
         for (const message of port.receive(count)) {

@@ -8,7 +8,9 @@ import type { OnLost } from '../../../src/client/shared/types.ts'
 
 export type Sent = Extract<Action, { kind: 'send' }> & { readonly at: number }
 
-export const [a, b, c] = ['http://a:1', 'http://b:1', 'http://c:1'] as const
+export const a = 'http://a:1'
+export const b = 'http://b:1'
+export const c = 'http://c:1'
 
 export class RenewalHarness {
   now = 0

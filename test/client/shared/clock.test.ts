@@ -114,10 +114,8 @@ t.test('the real system clock advances', async (t) => {
 
 t.test('laterOf picks the period that ends later, and marginMs is 5 % of a TTL, from 50 ms to 1 s', async (t) => {
   const at = (monotonicMs: number) => ({ monotonicMs, sinceBootMs: null })
-  const [long, short] = [
-    { from: at(0), ms: 100 },
-    { from: at(50), ms: 40 },
-  ]
+  const long = { from: at(0), ms: 100 }
+  const short = { from: at(50), ms: 40 }
   t.equal(laterOf(long, short, at(60)), long)
   t.equal(laterOf(short, long, at(60)), long)
   t.equal(leftMs(short, at(60)), 30)

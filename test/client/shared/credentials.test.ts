@@ -140,7 +140,8 @@ t.test('the key goes to endpoints, and to other addresses only if their certific
 })
 
 t.test('rotating the key, certificate and CA affects neither a held lock nor a waiting call', async (t) => {
-  const [keyFile, caFile] = [join(t.testdir(), 'key'), join(t.testdirName, 'ca')]
+  const keyFile = join(t.testdir(), 'key')
+  const caFile = join(t.testdirName, 'ca')
   const issue = async (name: string) => {
     const ca = await authority(name)
     writeFileSync(caFile, ca.certificate)

@@ -22,7 +22,8 @@ const anyOwners = fc.array(fc.oneof(fc.string({ unit: 'binary' }), fc.constant('
 
 t.test('wherever a stream is cut, the cursor is that of its last whole event, and the rest can follow', async (t) => {
   const property = fc.property(anyOwners, fc.nat(), (owners, place) => {
-    const [bytes, parser] = [streamOf(owners), new EventParser('c.1.0')]
+    const bytes = streamOf(owners)
+    const parser = new EventParser('c.1.0')
     const first = parser.take(bytes.subarray(0, place % bytes.length))
     deepStrictEqual(parser.cursor, `c.1.${first.length}`)
     const all = [...first, ...parser.take(bytes.subarray(place % bytes.length))]

@@ -222,7 +222,8 @@ export class Cell {
   }
 
   async whilePaused(during: () => Promise<void>): Promise<void> {
-    const [url, headers] = [`${this.testbed.url}/v1/pauses`, this.#headers()]
+    const url = `${this.testbed.url}/v1/pauses`
+    const headers = this.#headers()
     assert.equal((await call(url, { body: { scope: this.#lock }, headers })).status, 200)
     await during()
     await call(`${url}?scope=${encodeURIComponent(this.#lock)}`, { method: 'DELETE', headers })

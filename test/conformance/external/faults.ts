@@ -24,7 +24,8 @@ export interface Fault {
 }
 
 /** Every response that grants or renews a lease has this field, and only a grant has the second. */
-const [lease, grant] = ['"validForMs"', '"token"']
+const lease = '"validForMs"'
+const grant = '"token"'
 /** Too short for a client that needs ten seconds to give up a connection. */
 const shortTtlMs = 14_000
 const waiters = 200
@@ -266,7 +267,8 @@ const persistence = {
     needs: ['limits'],
     isolated: true,
     async play(cell) {
-      let [rejected, limitedAt] = [0, 0]
+      let rejected = 0
+      let limitedAt = 0
       await holdBesideWaiters(cell, waiters, () => {
         cell.link.gateway.intercept = rateLimit(() => rejected++)
         limitedAt = performance.now()
@@ -472,7 +474,8 @@ export const faults = { ...outages, ...responses, ...requests }
 /** Allows 20 HTTP requests a second. */
 export function rateLimit(onRejection = (): unknown => null): Gateway['intercept'] {
   const perSecond = 20
-  let [allowance, refilledAt] = [perSecond, performance.now()]
+  let allowance = perSecond
+  let refilledAt = performance.now()
   return ({ receivedAt, isMultiplexed }) => {
     allowance = Math.min(perSecond, allowance + ((receivedAt - refilledAt) / 1000) * perSecond)
     refilledAt = receivedAt

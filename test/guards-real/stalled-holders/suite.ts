@@ -150,7 +150,8 @@ class Trial {
   }
 
   async #judge(history: History, turns: { resource: string; former: Turn; successor: Turn }): Promise<void> {
-    const [former, successor] = [turns.former.result, turns.successor.result]
+    const former = turns.former.result
+    const successor = turns.successor.result
     if (former === 'stale') this.rejections++
     if (successor !== 'acknowledged') return this.#report(history, `the successor ended with: ${String(successor)}`)
     // A store may close the connection of a holder that blocks it.

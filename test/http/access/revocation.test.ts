@@ -98,7 +98,8 @@ t.test('an anonymous caller learns nothing about locks that have an owner, and c
   const before = await serve(node)
   t.teardown(() => before.close())
   const old = { token: tokenOf(await acquire(before, 'old', { ttlMs: 60_000 })), session: await openSession(before) }
-  const [token, session] = [tokenOf(await as('ann').lock('acquire', 'held')), await as('ann').openSession()]
+  const token = tokenOf(await as('ann').lock('acquire', 'held'))
+  const session = await as('ann').openSession()
   const broken = tokenOf(await as('ann').lock('acquire', 'broken'))
   await as('root').lock('break', 'broken', { reason: 'incident' })
   const anonymous = using(null)

@@ -6,7 +6,8 @@ t.test(
   'a multi-lock needs permission for each lock, and its wait reveals no lock that the reader may not read',
   async (t) => {
     const { as } = await startGuarded(t, { ann: { hold: ['open/', 'secret/'] }, bob: { hold: ['open/'] } })
-    const [ann, bob] = [as('ann'), as('bob')]
+    const ann = as('ann')
+    const bob = as('bob')
     const locks = ['open/a', 'secret/b']
     isProblem(t, await bob.call('POST', '/v1/locks/acquire', { locks }), 'forbidden')
     const held = (await ann.call('POST', '/v1/locks/acquire', { locks })).body['locks']

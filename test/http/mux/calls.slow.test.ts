@@ -104,7 +104,8 @@ t.test('the error for a path that cannot be decoded names percent-encoding', asy
 })
 
 t.test('H14 a canceled call leaves neither a queued request nor a lock', async (t) => {
-  const [holder, client] = [await LineClient.to(t, app), await LineClient.to(t, app)]
+  const holder = await LineClient.to(t, app)
+  const client = await LineClient.to(t, app)
   holder.send(acquire(1, 'given up'))
   const { body: { token } = {} } = await holder.answer(1)
   client.send(acquire(1, 'given up', { waitMs: 60_000 }), acquire(2, 'given up', { waitMs: 60_000 }))

@@ -41,7 +41,9 @@ t.test('a thousand long responses are not sent in one turn of the event loop', a
     [1000, ''],
     [2000, '?consistency=stale'],
   ] as const) {
-    let [before, most, isOver] = [atNode?.bytesWritten ?? 0, 0, false]
+    let before = atNode?.bytesWritten ?? 0
+    let most = 0
+    let isOver = false
     const look = (): void => {
       const now = atNode?.bytesWritten ?? 0
       most = Math.max(most, now - before)

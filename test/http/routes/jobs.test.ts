@@ -145,7 +145,8 @@ t.test(
       cursors.set(cron, body.cursor)
       return body['warnings']
     }
-    const [old, changed] = ['0 2 * * *', '30 2 * * *']
+    const old = '0 2 * * *'
+    const changed = '30 2 * * *'
     await release(app, 'moved', { token: tokenOf(await acquire(app, 'moved', { once: '2020-01-01T02:00:00Z' })) })
     const substitution = /^job moved skips run 2020-01-01T02:30:00Z, because run 2020-01-01T02:00:00Z /
     for (let minute = 1; minute < 16; minute += 2)

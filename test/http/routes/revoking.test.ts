@@ -96,11 +96,8 @@ t.test('revoking a whole session needs the permission to operate on all locks, a
 
 t.test('a renewal hint goes only to connections of the holder that support version 5', async (t) => {
   const { app, as, keys } = await startGuarded(t, { ann: { operate: ['*'] }, bob: { operate: ['*'] } })
-  const [hinted, ...others] = [
-    await LineClient.to(t, app, keys.ann, 5),
-    await LineClient.to(t, app, keys.ann, 4),
-    await LineClient.to(t, app, keys.bob, 5),
-  ]
+  const hinted = await LineClient.to(t, app, keys.ann, 5)
+  const others = [await LineClient.to(t, app, keys.ann, 4), await LineClient.to(t, app, keys.bob, 5)]
   const token = tokenOf(await as('ann').lock('acquire', 'a', {}))
   await as('bob').call('POST', '/v1/locks/a/revoke', {})
   t.same(await hinted.find(({ renew }) => renew !== undefined), { renew: { tokens: [token], sessions: [] } })

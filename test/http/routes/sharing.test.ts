@@ -18,10 +18,8 @@ t.teardown(() => member[Symbol.asyncDispose]())
 
 t.test('readers share a lock and its fence, and each holder is shown with its mode', async (t) => {
   const session = await openSession(app)
-  const [first, second] = [
-    await acquire(app, 'read', { mode: 'shared' }),
-    await acquire(app, 'read', { mode: 'shared', session }),
-  ]
+  const first = await acquire(app, 'read', { mode: 'shared' })
+  const second = await acquire(app, 'read', { mode: 'shared', session })
   const fence = tokenOf(first)
   t.match(first.body, { mode: 'shared', fence })
   t.match(second.body, { mode: 'shared', fence, token: Number })

@@ -166,7 +166,8 @@ t.test('runs have the names that the Node.js client gives them, across daylight 
   }
   for (const [index, [cron, [from, ...runs]]] of Object.entries(names).entries()) {
     const when = { cron, timeZone: 'Europe/Berlin' }
-    const [at, timetable] = [schedulerOf(`named-${index}`, when), timetableOf(when, Date.parse(from))]
+    const at = schedulerOf(`named-${index}`, when)
+    const timetable = timetableOf(when, Date.parse(from))
     let before = from
     await at(from)
     for (const run of runs) {
@@ -260,7 +261,9 @@ t.test('both calls need the permission to hold, and act as the caller within its
     narrow: { hold: ['orders/partitions/'], read: ['*'] },
   })
   await eventually(() => node.replica?.table.version === node.setup.releaseInfo.maxVersion || null)
-  const [ann, path, schedule] = [as('ann'), '/v1/partitions/orders/heartbeat', { cron: '@daily' }]
+  const ann = as('ann')
+  const path = '/v1/partitions/orders/heartbeat'
+  const schedule = { cron: '@daily' }
   const session = (await ann.call('POST', '/v1/sessions', { ttlMs: 600_000 })).body.session
   const body = { session, count: 2 }
   isProblem(t, await using(null).call('POST', path, body), 'unauthenticated')

@@ -54,7 +54,9 @@ type History = typeof anyHistory extends fc.Arbitrary<infer Entries> ? Entries :
  * `raisedAt` upgrades the cluster version.
  */
 function live(entries: History, limits: Limits, raisedAt: number): ReadonlySet<string> {
-  const [world, disk, reference] = [new World(), new Disk(), createState(limits)]
+  const world = new World()
+  const disk = new Disk()
+  const reference = createState(limits)
   let state = createState(limits)
   let sinceCut: TableEntry[] = []
   for (const [place, { movedMs, actions, plan }] of entries.entries()) {

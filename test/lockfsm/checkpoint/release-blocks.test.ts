@@ -67,7 +67,10 @@ type Step = typeof anyStep extends fc.Arbitrary<infer Of> ? Of : never
 t.test('S7 members have the same blocks, whichever checkpoints they made and loaded', async (t) => {
   let blocks = 0
   const play = (entries: readonly Step[]): void => {
-    const [sender, reference, one, other] = [new Table(), new Member(), new Member(), new Member()]
+    const sender = new Table()
+    const reference = new Member()
+    const one = new Member()
+    const other = new Member()
     const ttlMs = 86_400_000
     const all = [reference, one, other]
     const open = {

@@ -8,7 +8,8 @@ t.test('behaves like an array under random pushes and removals', async (t) => {
   const isEven = ({ number }: { number: number }): boolean => number % 2 === 0
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
-      const [fifo, array] = [new Fifo<{ number: number }>(), new Array<{ number: number }>()]
+      const fifo = new Fifo<{ number: number }>()
+      const array = new Array<{ number: number }>()
       for (const [what, number] of steps) {
         if (what === 'sort') for (const list of [fifo, array]) list.sort((a, b) => a.number - b.number)
         else if (what === 'push' || array.length === 0) for (const list of [fifo, array]) list.push({ number })

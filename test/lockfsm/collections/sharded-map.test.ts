@@ -6,7 +6,8 @@ t.test('behaves like a Map under random sets and deletes', async (t) => {
   const key = fc.oneof(fc.constantFrom('', 'a', 'b', '__proto__'), fc.string({ maxLength: 3 }))
   fc.assert(
     fc.property(fc.array(fc.record({ key, value: fc.option(fc.nat()) }), { maxLength: 300, size: 'max' }), (steps) => {
-      const [sharded, plain] = [new ShardedMap<string, number>(), new Map<string, number>()]
+      const sharded = new ShardedMap<string, number>()
+      const plain = new Map<string, number>()
       for (const { key, value } of steps) {
         if (value === null) {
           if (sharded.delete(key) !== plain.delete(key)) throw new Error('deleted otherwise')

@@ -86,12 +86,10 @@ t.test(
   async (t) => {
     const tombstones = createTombstones()
     for (let number = 1; number <= 30; number++) {
-      const [token, lock, of, bucket] = [
-        asToken(number),
-        asLockName('x'),
-        key(`r${number}`, 's-1'),
-        number > 10 ? 1 : 0,
-      ]
+      const token = asToken(number)
+      const lock = asLockName('x')
+      const of = key(`r${number}`, 's-1')
+      const bucket = number > 10 ? 1 : 0
       if (number > 25) addRequestTombstone(tombstones, bucket, of, { how: 'expired', token })
       else {
         addTokenTombstone(tombstones, bucket, token, lock)

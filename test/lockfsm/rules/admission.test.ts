@@ -119,7 +119,8 @@ t.test('a command that is ignored changes nothing but the time', async (t) => {
   t.equal(table.state.time, asClusterTime(0))
 })
 
-const [n1, n2] = [asNodeId('n1'), asNodeId('n2')]
+const n1 = asNodeId('n1')
+const n2 = asNodeId('n2')
 
 t.test("on a node's first disk, epochs are the numbers of its process starts", async (t) => {
   const { state } = new Table()
@@ -196,7 +197,8 @@ t.test('H24 epochs only grow, over any sequence of starts and replacements', asy
   fc.assert(
     fc.property(fc.array(fc.oneof(fc.constant('replaced' as const), fc.nat(5)), { maxLength: 30 }), (events) => {
       const table = new Table()
-      let [starts, last] = [0, 0]
+      let starts = 0
+      let last = 0
       for (const event of events) {
         if (event === 'replaced') {
           table.entry(null, [diskReplaced(table.state, n2)])

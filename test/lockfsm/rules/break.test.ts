@@ -47,7 +47,8 @@ t.test('H49 each renewal of a surviving session reports how many of its locks we
 
 t.test('one of several holders can be ended', async (t) => {
   const table = new Table()
-  const [first, second] = [table.hold({ limit: 2 }), table.hold({ limit: 2 })]
+  const first = table.hold({ limit: 2 })
+  const second = table.hold({ limit: 2 })
   t.match(breakLock(table, first.token), { holders: [{ token: first.token }] })
   t.same(table.holders(), [second.token])
   t.match(breakLock(table, first.token), { code: 'token_stale', endedBy: 'broken' })

@@ -59,7 +59,8 @@ t.test("an identity with too many groups loses its oldest, and not another ident
   const table = new Table().as('ann')
   join(table, 'orders', sized(1))
   for (let index = 0; index < groupsPerIdentityMax; index++) {
-    const [name, sequence] = [asLockName(`batch-${index}`), takeSequence(table.state)]
+    const name = asLockName(`batch-${index}`)
+    const sequence = takeSequence(table.state)
     addGroup(table.state, { kind: 'group', sequence, name, partitions: 1, identity: 'bob' })
   }
   join(table.as('bob'), 'new', sized(1))

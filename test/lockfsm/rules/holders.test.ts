@@ -13,7 +13,8 @@ const fenceOf = ({ fence }: GrantResult): number => fence ?? NaN
 
 t.test('any number of readers share a lock, and exclude writers', async (t) => {
   const table = new Table()
-  const [first, second] = [table.hold(shared), table.hold(shared)]
+  const first = table.hold(shared)
+  const second = table.hold(shared)
   t.match(table.acquire().result, { code: 'lock_held', holders: [{ mode: 'shared' }, { mode: 'shared' }] })
   const writer = table.acquire({ waitMs: day })
   table.release(first.token)
@@ -81,7 +82,8 @@ t.test(
 
 t.test('permits are held up to their limit, first come first served', async (t) => {
   const table = new Table()
-  const [one, two] = [table.hold({ limit: 3, ttlMs: day }), table.hold({ limit: 3, permits: 2, ttlMs: day })]
+  const one = table.hold({ limit: 3, ttlMs: day })
+  const two = table.hold({ limit: 3, permits: 2, ttlMs: day })
   t.match(two, { mode: 'permits', permits: 2, limit: 3, fence: undefined })
   const all = table.acquire({ limit: 3, permits: 3, waitMs: day })
   const single = table.acquire({ limit: 3, waitMs: day })
@@ -109,7 +111,8 @@ t.test('all holders and waiters of a semaphore must use the same limit', async (
 
 t.test('H44 concurrent readers have one fence, and the next holder has a higher token', async (t) => {
   const table = new Table()
-  const [first, second] = [table.hold(shared), table.hold(shared)]
+  const first = table.hold(shared)
+  const second = table.hold(shared)
   t.equal(fenceOf(first), first.token)
   t.equal(fenceOf(second), fenceOf(first))
   table.release(first.token)

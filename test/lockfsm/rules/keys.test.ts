@@ -19,7 +19,8 @@ const update = (ttlMs: number | null | 'keep', value: string | null = null): Key
   ttlMs,
 })
 const remove: KeyChange = { kind: 'delete' }
-const [done, conflict] = [{ kind: 'done' }, { kind: 'rejected', code: 'conflict' }]
+const done = { kind: 'done' }
+const conflict = { kind: 'rejected', code: 'conflict' }
 const x = lockNamed('x')
 
 class KeyTable extends Table {
@@ -213,7 +214,8 @@ t.test("another identity's key is rejected as not owned only if the command woul
 
 t.test('a full table rejects new keys and longer values, but no renewal or deletion', async (t) => {
   const table = new KeyTable({ sessionlessMax: 2 })
-  const [empty, long] = [usedBytes(table.state), 'v'.repeat(4096)]
+  const empty = usedBytes(table.state)
+  const long = 'v'.repeat(4096)
   t.match(table.commit(...['x', 'y', 'z'].map((name) => table.step(name, create()))), { limit: 'sessionless' })
   table.change(create(5000, long))
   t.ok(usedBytes(table.state) > empty + long.length)

@@ -50,7 +50,8 @@ t.test('an identity may use nine tenths of what the others leave free', async (t
   const used = fc.integer({ min: 0, max: 400 })
   fc.assert(
     fc.property(used, fc.integer({ min: 1, max: 500 }), used, (small, more, rest) => {
-      const [large, max] = [small + more, 1000]
+      const large = small + more
+      const max = 1000
       const total = small + large + rest
       return large >= quotaOf({ own: large, total, max }) || small < quotaOf({ own: small, total, max })
     }),

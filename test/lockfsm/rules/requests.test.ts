@@ -38,7 +38,8 @@ t.test('a retry with another lock or TTL is a mismatch, and the rejection names 
 
 t.test('a request id is unique within its session, or store-wide without one', async (t) => {
   const table = new Table()
-  const [a, b] = [table.open(), table.open()]
+  const a = table.open()
+  const b = table.open()
   t.equal(table.hold({ lock: 'a', session: a, requestId: 'one' }).token, 1)
   t.equal(table.hold({ lock: 'b', session: b, requestId: 'one' }).token, 2)
   t.equal(table.hold({ lock: 'c', requestId: 'one' }).token, 3)

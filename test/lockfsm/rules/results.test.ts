@@ -172,7 +172,8 @@ t.test(
   'H19 the outcome is unknown for a request that has ended, never existed, or whose session has ended',
   async (t) => {
     const table = new Table()
-    const [ended, never] = [table.acquireCommand({ requestId: 'ended' }), table.acquireCommand({ requestId: 'never' })]
+    const ended = table.acquireCommand({ requestId: 'ended' })
+    const never = table.acquireCommand({ requestId: 'never' })
     const sent = table.send(ended)
     table.release(table.holder() ?? 0)
     t.equal(told(table.state, sent, ended), null)
@@ -189,11 +190,10 @@ t.test(
 t.test('H19 the same id names two different requests, one in a session and one without', async (t) => {
   const table = new Table()
   const session = table.open()
-  const [alone, within] = [
-    table.acquireCommand({ requestId: 'same', lock: 'a' }),
-    table.acquireCommand({ requestId: 'same', lock: 'b', session }),
-  ]
-  const [first, second] = [table.send(alone), table.send(within)]
+  const alone = table.acquireCommand({ requestId: 'same', lock: 'a' })
+  const within = table.acquireCommand({ requestId: 'same', lock: 'b', session })
+  const first = table.send(alone)
+  const second = table.send(within)
   t.match(told(table.state, first, alone), { session: null, lock: 'a' })
   t.match(told(table.state, second, within), { session, lock: 'b' })
   t.equal(told(table.state, first, within), null)

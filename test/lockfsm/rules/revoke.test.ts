@@ -85,7 +85,8 @@ t.test('the lock delay follows a revoked grant only if it was not released; a mi
 
 t.test('revoking one holder of a semaphore or one lock of a multi-lock leaves the others alone', async (t) => {
   const table = new RevokingTable()
-  const [first, second] = [table.hold({ limit: 2 }), table.hold({ limit: 2 })]
+  const first = table.hold({ limit: 2 })
+  const second = table.hold({ limit: 2 })
   const both = table.hold({ lock: 'a', others: ['b'] })
   table.revoke({ token: first.token })
   table.revoke({ lock: 'b' })

@@ -39,7 +39,8 @@ function finish(table: Table, run: string, options: AcquireOptions = {}): void {
 t.test('the backoff of a run doubles, applies to every waiter, and survives a reload', async (t) => {
   const table = newTable()
   table.hold({ once, retryMs: 1_000 })
-  const [second, third] = [table.acquire({ ...waiting, retryMs: 1_000 }), table.acquire(waiting)]
+  const second = table.acquire({ ...waiting, retryMs: 1_000 })
+  const third = table.acquire(waiting)
   table.fail()
   table.reload()
   t.same([table.holder(), nextDeadline(table.state), lastRun(table)?.retryInMs], [null, 1_000, 1_000])
@@ -153,7 +154,8 @@ t.test('among jobs with equal shares of the oldest quarter, the one with the old
 t.test(
   'from cluster version 10 on, a backfill or an extra run does not expose the run with the greatest name',
   async (t) => {
-    const [latest, extra] = ['2026-12-24T02:00:00Z', '2026-12-24T10:15:32+00:00']
+    const latest = '2026-12-24T02:00:00Z'
+    const extra = '2026-12-24T10:15:32+00:00'
     const histories = {
       'version 9': { version: 9, change: () => {}, isKept: false },
       'version 10': { version: 10, change: () => {}, isKept: true },
@@ -251,7 +253,8 @@ t.test('forgetting a dated run does not affect its attempt in progress, but the 
 
 t.test('forgetting an earlier run does not expose the newest one to routine eviction', async (t) => {
   const table = newTable({ historyKiB: 8 })
-  const [earlier, newest] = ['2026-12-23T02:00:00Z', '2026-12-24T02:00:00Z']
+  const earlier = '2026-12-23T02:00:00Z'
+  const newest = '2026-12-24T02:00:00Z'
   for (const run of [earlier, newest]) finish(table, run)
   table.send({ kind: 'forgetRuns', lock, run: earlier })
   table.reload()
@@ -275,7 +278,8 @@ t.test('an earlier run that executes again does not expose the newest one to rou
     for (const time of ['', 'T02:00:00Z']) {
       // From version 10 on, its name would also protect the newest run.
       const table = newTable({ historyKiB: 8, version: 9 })
-      const [earlier, newest] = [`2026-12-23${time}`, `2026-12-24${time}`]
+      const earlier = `2026-12-23${time}`
+      const newest = `2026-12-24${time}`
       play(table, earlier, newest)
       finish(table, earlier)
       table.reload()
@@ -318,7 +322,8 @@ t.test("failed runs with standbys count toward their identity's memory, and evic
   const table = newTable({ historyKiB: 256 })
   for (let index = 0; index < 10; index++) finish(table.as('bob'), `schema-${index}`, { lock: 'migrations' })
   const failed = { retryMs: 600_000, maxAttempts: 99 }
-  const [owner, cause] = ['o'.repeat(256), 'c'.repeat(256)]
+  const owner = 'o'.repeat(256)
+  const cause = 'c'.repeat(256)
   table.as('ann')
   const bytesOfAnn = () => table.state.accounts.get('ann')?.bytes ?? 0
   const addRunWithStandby = (run: string): void => {

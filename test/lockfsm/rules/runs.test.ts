@@ -44,7 +44,9 @@ t.test('H51 standbys wait until the run is done, and then learn when and by whom
 t.test('H53 a run that fails or is lost goes to the next waiter, until it has no attempts left', async (t) => {
   const table = new Table()
   table.hold({ once })
-  const [second, third, fourth] = [table.acquire(waiting), table.acquire(waiting), table.acquire(waiting)]
+  const second = table.acquire(waiting)
+  const third = table.acquire(waiting)
+  const fourth = table.acquire(waiting)
   fail(table)
   t.match(table.lastResult(second), { kind: 'granted', attempt: 2 })
   table.at(30_000)

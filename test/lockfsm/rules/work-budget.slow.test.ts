@@ -50,7 +50,8 @@ function acquireAll(table: Table, count: number, options: (place: number) => Acq
 
 /** Applies empty entries to a table that is reloaded before each, until the backlog is done. */
 function drain(t: Test, table: Table): void {
-  let [entries, most] = [0, 0]
+  let entries = 0
+  let most = 0
   for (; (nextDeadline(table.state) ?? Infinity) <= table.state.time && entries < 100; entries++) {
     table.reload()
     const answered = table.entry(null, []).length

@@ -133,7 +133,8 @@ t.test('B105 a reload neither loses nor moves a deadline', async (t) => {
 t.test('B105 whether a renewal or the end comes first is decided by the log, also after a reload', async (t) => {
   for (const isReloaded of [false, true]) {
     const table = new Table()
-    const [early, late] = [table.open(10_000), table.open(10_000)]
+    const early = table.open(10_000)
+    const late = table.open(10_000)
     if (isReloaded) table.reload()
     table.at(9_999)
     table.renew(early)

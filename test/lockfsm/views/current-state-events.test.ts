@@ -9,7 +9,9 @@ import { runCount } from '../../support/run-count.ts'
 
 t.test('state events read one per entry, combined with the live events, give the exact state', async (t) => {
   const property = fc.property(anyWorld, (entries) => {
-    const [world, table, mirror] = [new World(), new Table(), new Mirror()]
+    const world = new World()
+    const table = new Table()
+    const mirror = new Mirror()
     const begin = () => {
       mirror.take({ type: 'reset' })
       return currentStateEvents(table.state, { prefix: '' })

@@ -126,7 +126,8 @@ export class Deployment {
   }
 
   #startNode(node: ClusterNode, flags: Readonly<Record<string, string>> = {}): void {
-    const [cert, key] = [this.file(`tls/${node.id}.pem`), this.file(`tls/${node.id}.key`)]
+    const cert = this.file(`tls/${node.id}.pem`)
+    const key = this.file(`tls/${node.id}.key`)
     const peerTls = { 'peer-cert': cert, 'peer-key': key, 'peer-ca': this.file('tls/ca.pem') }
     const httpTls = { 'http-url': urlOf(node), 'http-cert': cert, 'http-key': key }
     node.start({ ...peerTls, ...httpTls, ...patient, 'access-file': this.file('access.json'), ...flags })

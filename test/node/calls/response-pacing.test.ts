@@ -99,7 +99,9 @@ t.test('a stopping node first delivers all outcomes that it knows', async (t) =>
 t.test('calls that found no leader are dequeued at once, and rejected over several turns', async (t) => {
   const host = new ManualHost()
   const responses = new Pacer(host, responsePace)
-  let [taken, refused, now] = [0, 0, 0]
+  let taken = 0
+  let refused = 0
+  let now = 0
   const submitted = { number: null, tryCancel: () => ++taken > 0, abandon: () => {} }
   const submitterOf = () => ({ submit: () => submitted })
   const calls = new Calls({

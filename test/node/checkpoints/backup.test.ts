@@ -69,7 +69,8 @@ t.test(
     })
     await fc.assert(
       fc.asyncProperty(plan, async ({ entries, beginAt, checkpointEvery, trimEvery, pullEvery }) => {
-        const [node, world] = [new RecordedNode(someBootstrapRecord), new World()]
+        const node = new RecordedNode(someBootstrapRecord)
+        const world = new World()
         let backup = beginAt === 0 ? node.begin() : null
         const before = { token: node.state.nextToken, sequence: node.state.nextSequence }
         const chunks: Buffer[] = []
@@ -319,7 +320,8 @@ t.test(
     let given = 5e9
     const first = await backupOf(cluster, 1000)
     for (let generation = 0; generation < 5; generation++) {
-      const [early, late] = [await backupOf(cluster, 1000), await backupOf(cluster, 5e9)]
+      const early = await backupOf(cluster, 1000)
+      const late = await backupOf(cluster, 5e9)
       given = Math.max(given, firstCounters(cluster).token + 5e9)
       // Each cluster is lost after issuing 100,000 tokens per second for four hours.
       for (const backup of [late, late, early, first, late]) {
@@ -337,7 +339,8 @@ t.test(
 )
 
 t.test('S2 a cluster whose counters 0.1.0 set ahead of the clock can also be restored twice', async (t) => {
-  const [foundedAt, ahead] = [Date.UTC(2026, 11, 18), 9 * 86_400 * 1e6]
+  const foundedAt = Date.UTC(2026, 11, 18)
+  const ahead = 9 * 86_400 * 1e6
   const counters = { token: foundedAt * 1000 + ahead, sequence: foundedAt * 1000 + ahead }
   const members = disksOf(foundedAt)
   const once = { from: someBootstrapRecord.clusterId, sha256: 'a'.repeat(64) }

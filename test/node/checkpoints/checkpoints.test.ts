@@ -141,7 +141,8 @@ t.test('the next checkpoint writes what has changed, but its digest covers the w
 })
 
 t.test('S7 nodes that have applied the same have the same digest, whenever they made their checkpoints', async (t) => {
-  const [often, once] = [new Harness(), new Harness()]
+  const often = new Harness()
+  const once = new Harness()
   for (const harness of [often, once]) {
     harness.mark(10)
     if (harness === often) harness.settle()

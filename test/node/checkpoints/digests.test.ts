@@ -5,7 +5,11 @@ import { Digests } from '../../../src/node/checkpoints/digests.ts'
 import type { Divergence } from '../../../src/node/checkpoints/digests.ts'
 import { bootstrappedWith } from '../../support/raft/bootstrap.ts'
 
-const [n1, n2, n3, n4, n5] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3'), asNodeId('n4'), asNodeId('n5')]
+const n1 = asNodeId('n1')
+const n2 = asNodeId('n2')
+const n3 = asNodeId('n3')
+const n4 = asNodeId('n4')
+const n5 = asNodeId('n5')
 const settleMs = 10_000
 
 /** n1 in a cluster of `members` nodes. `made` and `heard` record a digest and return any divergence. */

@@ -54,7 +54,8 @@ class Harness {
 
   /** Starts a new process with what is on disk. */
   restart(): void {
-    const [start, last] = [asIndex(this.start), asIndex(this.#last)]
+    const start = asIndex(this.start)
+    const last = asIndex(this.#last)
     this.#retention = new LogRetention(this.#options, { start, checkpoint: last, last, bytes: this.bytes })
   }
 

@@ -14,7 +14,8 @@ import { ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
 import { checkpointOf, lockTable, recordsOf } from '../lock-tables.ts'
 
-export const [n2, n3] = [asNodeId('n2'), asNodeId('n3')]
+export const n2 = asNodeId('n2')
+export const n3 = asNodeId('n3')
 export const cluster = asClusterId('c')
 export const table = lockTable(5)
 export const records = recordsOf(table)

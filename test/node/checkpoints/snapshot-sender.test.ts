@@ -9,7 +9,8 @@ import { ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
 import { bootstrappedWith } from '../../support/raft/bootstrap.ts'
 
-const [n2, n3] = [asNodeId('n2'), asNodeId('n3')]
+const n2 = asNodeId('n2')
+const n3 = asNodeId('n3')
 const silenceMs = 15_000
 const firstNumber = 1000
 

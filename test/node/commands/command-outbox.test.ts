@@ -11,7 +11,8 @@ import { collectGarbage } from '../../support/collect-garbage.ts'
 
 t.test('commands are numbered when they are first sent, in the order of their submission', async (t) => {
   const harness = new OutboxHarness()
-  const [first, second] = [harness.submit(), harness.submit()]
+  const first = harness.submit()
+  const second = harness.submit()
   t.equal(first.number, null)
   t.same(harness.send(), [1, 2])
   t.same([first.number, second.number], [1, 2])
@@ -175,7 +176,8 @@ t.test('commands without a result are limited by a window, and the rest follows 
   const harness = new OutboxHarness()
   const count = 3000
   for (let made = 0; made < count; made++) harness.submit(large)
-  let [applied, seen] = [0, 0]
+  let applied = 0
+  let seen = 0
   while (applied < count) {
     const numbers = harness.send()
     t.equal(numbers[0], seen + 1)
@@ -220,7 +222,8 @@ t.test('the rejection of one command does not affect the others of its batch', a
 
 t.test('a command can be canceled only if it was never sent', async (t) => {
   const harness = new OutboxHarness()
-  const [first, second] = [harness.submit(), harness.submit()]
+  const first = harness.submit()
+  const second = harness.submit()
   t.equal(first.tryCancel(), true)
   t.same(harness.send(), [1])
   t.equal(second.number, 1, 'only commands that are sent get a number')
@@ -292,7 +295,8 @@ t.test('20,000 commands are canceled or rejected without a noticeable delay', as
     Array.from({ length: count }, () =>
       harness.commands.submit({ command: renewal, priority: 'renewal', settled: () => {} }),
     )
-  const [toTakeBack, since] = [submit(), process.cpuUsage()]
+  const toTakeBack = submit()
+  const since = process.cpuUsage()
   t.ok(toTakeBack.every((submitted) => submitted.tryCancel()))
   submit()
   harness.commands.nextBatch(true, 0)
@@ -455,7 +459,8 @@ t.test(
     const harness = new OutboxHarness()
     const by = { identity: 'ann', mayOperate: false, limit: 9 }
     for (let count = 0; count < 300; count++) harness.submit({ ...large, by })
-    const [acquiring, released] = [harness.submit({ ...acquire, by }), harness.submit({ ...release, by })]
+    const acquiring = harness.submit({ ...acquire, by })
+    const released = harness.submit({ ...release, by })
     const sent = harness.send()
     t.same([acquiring.number, released.number], [null, sent.length])
     const more = Array.from({ length: 20_000 }, () => harness.submit({ ...renewal, by }))

@@ -11,7 +11,9 @@ import { WithdrawalBatcher } from '../../../src/node/commands/withdrawal-batcher
 import { DriverHarness } from '../core/driver-harness.ts'
 import { acquire, release } from './outbox-harness.ts'
 
-const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
+const self = asNodeId('n1')
+const n2 = asNodeId('n2')
+const n3 = asNodeId('n3')
 const epoch = asProcessEpoch(1)
 
 /** n1, either alone and leading, or one of three members and not leading. */

@@ -9,7 +9,8 @@ import { entryBytesMax, Intake } from '../../../src/node/commands/intake.ts'
 import { entryCostMax } from '../../../src/lockfsm/rules/work-budget.ts'
 import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 
-const [a, b] = [asNodeId('a'), asNodeId('b')]
+const a = asNodeId('a')
+const b = asNodeId('b')
 const plenty = { ordinary: 1e9, exempt: 1e9, isDiskLow: false }
 
 const release: Command = { kind: 'release', lock: asLockName('x'), token: asToken(1), session: null }

@@ -33,7 +33,9 @@ import { firstDiskOf, bootstrappedOptions } from '../../support/raft/bootstrap.t
 import { noopEvents } from '../core/driver-harness.ts'
 import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 
-const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
+const self = asNodeId('n1')
+const n2 = asNodeId('n2')
+const n3 = asNodeId('n3')
 const lock = asLockName('x')
 
 /** The leader n1, with simulated followers n2 and n3. Its own disk completes no write while `hangs` is set. */

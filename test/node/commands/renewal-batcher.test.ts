@@ -119,7 +119,8 @@ t.test('if a batched command fails, every call in it gets the failure', async (t
 
 t.test('a renewal can be canceled only if it was not sent', async (t) => {
   const harness = new Harness()
-  const [first, second] = [harness.renew('s-1'), harness.renew('s-2')]
+  const first = harness.renew('s-1')
+  const second = harness.renew('s-2')
   t.equal(first.tryCancel(), true)
   t.equal(first.tryCancel(), false, 'only once')
   harness.renewals.flush(0)

@@ -14,7 +14,9 @@ import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
 import { firstDiskOf, bootstrappedOptions } from '../../support/raft/bootstrap.ts'
 import { noopEvents } from './driver-harness.ts'
 
-const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
+const self = asNodeId('n1')
+const n2 = asNodeId('n2')
+const n3 = asNodeId('n3')
 const meta = { node: self, diskId: asDiskId('a'), epoch: asProcessEpoch(1), bootstrapped: true, voterSince: asIndex(0) }
 const none = { prevLogIndex: asIndex(0), prevLogTerm: asTerm(0), leaderCommit: asIndex(0), entries: [] }
 

@@ -152,7 +152,8 @@ t.test('many listeners share their pages, and use a tenth of the time regardless
   const listeners = Array.from({ length: 100 }, () => harness.listen({}, new SlowListener()))
   host.pass(1000)
   for (const listener of listeners) listener.takeEvents()
-  const [began, spentBefore] = [host.time, spentMs]
+  const began = host.time
+  const spentBefore = spentMs
   for (let count = 0; count < 300; count++) {
     harness.release(harness.hold().token)
     host.settle()
@@ -170,7 +171,9 @@ t.test(
     const moves = fc.infiniteStream(fc.constantFrom('stall', 'read', 'read', 'move', 'move', 'none', 'none'))
     fc.assert(
       fc.property(anyWorld, moves, fc.constantFrom('', 'a'), (entries, moves, prefix) => {
-        const [world, steady, forgetful] = [new World(), new FeedHarness(), new FeedHarness(6)]
+        const world = new World()
+        const steady = new FeedHarness()
+        const forgetful = new FeedHarness(6)
         let at = steady
         const listener = at.listen({ selection: { prefix } })
         for (const { movedMs, actions, reload } of entries) {

@@ -38,7 +38,8 @@ t.test('a rare short delay adds little lag, so that it does not hide slow links 
 t.test('the active time of a real event loop grows while it is blocked', async (t) => {
   const host = createProcessHost({ report: () => {}, fatal: () => {} })
   await setImmediate()
-  const [activeMs = NaN, from] = [host.activeMs?.(), host.now()]
+  const activeMs = host.activeMs?.() ?? NaN
+  const from = host.now()
   while (host.now() < from + 20);
   t.ok((host.activeMs?.() ?? NaN) - activeMs >= 19)
 })

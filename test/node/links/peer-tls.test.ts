@@ -98,7 +98,8 @@ t.test("a dialed TLS link turns off Nagle's algorithm", async (t) => {
 
 t.test('a node without a valid member certificate gets no link, and the log says why', async (t) => {
   t.testdir()
-  const [ours, other] = [await authority(), await authority('other')]
+  const ours = await authority()
+  const other = await authority('other')
   const both = `${ours.certificate}${other.certificate}`
   const n1 = { own: await certificate(ours, ['n1']), ca: ours.certificate }
   const cases: [Member, RegExp][] = [
@@ -166,7 +167,8 @@ t.test('certificates of members are checked even if the environment turns that o
   t.testdir()
   process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '0'
   t.teardown(() => delete process.env['NODE_TLS_REJECT_UNAUTHORIZED'])
-  const [ours, other] = [await authority(), await authority('other')]
+  const ours = await authority()
+  const other = await authority('other')
   const ca = ours.certificate
   const untrusted = await open(t, 'n2', { own: await certificate(other, ['n2']), ca: ca + other.certificate })
   const first = await open(t, 'n1', { own: await certificate(ours, ['n1']), ca }, untrusted.wire.port)
@@ -175,7 +177,8 @@ t.test('certificates of members are checked even if the environment turns that o
 
 t.test('links stay open when a CA is added, and must pass a new handshake when one is removed', async (t) => {
   t.testdir()
-  const [old, next] = [await authority('old'), await authority('new')]
+  const old = await authority('old')
+  const next = await authority('new')
   const both = old.certificate + next.certificate
   const stolen = { own: await certificate(old, ['n1']), ca: both }
   const renewed = await certificate(next, ['n2'])

@@ -10,7 +10,9 @@ import type { FakeLink } from '../../support/node/fake-wire.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { handshakeFrom } from '../membership/handshakes.ts'
 
-export const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
+export const self = asNodeId('n1')
+export const n2 = asNodeId('n2')
+export const n3 = asNodeId('n3')
 
 export class PeersHarness {
   readonly host = new ManualHost()

@@ -369,7 +369,8 @@ function passAlive(harness: PeersHarness, ms: number, links: readonly FakeLink[]
 
 t.test('L3 links that have fallen silent are aborted at both ends, and ours is redialed', async (t) => {
   const harness = new PeersHarness()
-  const [dialled, accepted] = [harness.connect(), harness.acceptInbound()]
+  const dialled = harness.connect()
+  const accepted = harness.acceptInbound()
   passAlive(harness, 60_000, [dialled, accepted])
   t.same([dialled.aborted, accepted.aborted], [null, null])
   t.equal(dialled.kinds.filter((kind) => kind === 'keepalive').length, 120, 'each end sends two per second')
@@ -411,7 +412,8 @@ t.test('any frame keeps a link alive, not only keepalives', async (t) => {
 
 t.test('if the inbound link falls silent, the outbound link stays open', async (t) => {
   const harness = new PeersHarness()
-  const [dialled, accepted] = [harness.connect(), harness.acceptInbound()]
+  const dialled = harness.connect()
+  const accepted = harness.acceptInbound()
   passAlive(harness, 3000, [dialled])
   t.equal(accepted.aborted, 'silent')
   accepted.closed('silent')
@@ -492,7 +494,9 @@ t.test('a peer that is rejected again and again is reported once', async (t) => 
 
 t.test('a stop closes all links and ends redialing', async (t) => {
   const harness = new PeersHarness()
-  const [dialled, accepted, unidentified] = [harness.connect(), harness.acceptInbound(), harness.wire.connectInbound()]
+  const dialled = harness.connect()
+  const accepted = harness.acceptInbound()
+  const unidentified = harness.wire.connectInbound()
   harness.peers.stop()
   t.same([dialled.isClosed, accepted.isClosed, unidentified.isClosed], [true, true, true])
   dialled.closed('local')

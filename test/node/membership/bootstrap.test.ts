@@ -21,7 +21,9 @@ import type { BootstrapRecord } from '../../../src/codec/bootstrap-record.ts'
 import { runCount } from '../../support/run-count.ts'
 
 const members = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
-const [n1, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
+const n1 = asNodeId('n1')
+const n2 = asNodeId('n2')
+const n3 = asNodeId('n3')
 
 interface Disk {
   readonly diskId: string
@@ -118,7 +120,9 @@ t.test('H27 a majority is not enough to compose the record', async (t) => {
 })
 
 t.test('H27 a majority that has stored the record is not enough to serve', async (t) => {
-  const [a, b, c] = [bootstrapOf(n1), bootstrapOf(n2), bootstrapOf(n3)]
+  const a = bootstrapOf(n1)
+  const b = bootstrapOf(n2)
+  const c = bootstrapOf(n3)
   for (const [to, others] of [
     [a, [b, c]],
     [b, [a, c]],
@@ -199,7 +203,8 @@ t.test('a disk joins only if it has no record, and if a bootstrapped member welc
 
 t.test('H28 an initial member that lost its record has lost data, and is not treated as a new disk', async (t) => {
   const [a] = bootstrapAll()
-  const [same, other] = [bootstrapOf(n2), bootstrapOf(n2, { diskId: 'second' })]
+  const same = bootstrapOf(n2)
+  const other = bootstrapOf(n2, { diskId: 'second' })
   t.equal(same.hasLostRecord(handshakeOf(n1, a)), true)
   t.equal(other.hasLostRecord(handshakeOf(n1, a)), false)
   t.equal(bootstrapOf(n2, { record: a.record }).hasLostRecord(handshakeOf(n1, a)), false)
@@ -216,7 +221,8 @@ t.test('a node is an initial member only with the disk that took part in the boo
 
 t.test('H27 two empty disks of three never bootstrap a cluster if the third has the record', async (t) => {
   const [a] = bootstrapAll()
-  const [b, c] = [bootstrapOf(n2, { diskId: 'second' }), bootstrapOf(n3, { diskId: 'second' })]
+  const b = bootstrapOf(n2, { diskId: 'second' })
+  const c = bootstrapOf(n3, { diskId: 'second' })
   // That must hold even if the third has not learned yet that the cluster is bootstrapped.
   const survivor = bootstrapOf(n1, { record: a.record })
   for (const known of [a, survivor]) {
@@ -316,7 +322,9 @@ t.test('H32 at most one cluster is bootstrapped, with messages in any order and 
       const bootstraps = members.map((self, position) => bootstrapOf(self, disks[position]))
       const clusterIds = new Set<string>()
       for (const [number, { kind, to, from }] of steps.entries()) {
-        const [self, bootstrap, disk] = [members[to], bootstraps[to], disks[to]]
+        const self = members[to]
+        const bootstrap = bootstraps[to]
+        const disk = disks[to]
         if (self === undefined || bootstrap === undefined || disk === undefined) continue
         const say = (listener: Bootstrap, speaker: number) => {
           const speaking = bootstraps[speaker]
@@ -367,7 +375,8 @@ t.test('a restored cluster names the backup in its record, and has an id of its 
 })
 
 t.test('members do not bootstrap together if their backups differ, or if only some have one', async (t) => {
-  const [with1, with2] = [byBackup(n1, restored), byBackup(n2, { ...restored, sha256: 'b'.repeat(64) })]
+  const with1 = byBackup(n1, restored)
+  const with2 = byBackup(n2, { ...restored, sha256: 'b'.repeat(64) })
   const without = byBackup(n3, null)
   t.equal(rejectionBy(with1, handshakeOf(n2, with2)), 'other_backup')
   t.equal(rejectionBy(with1, handshakeOf(n3, without)), 'other_backup')

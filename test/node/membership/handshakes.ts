@@ -5,7 +5,8 @@ import { asClusterId, asDiskId, asIndex, asProcessEpoch, asTerm } from '../../..
 import type { DiskId, NodeId } from '../../../src/base/ids.ts'
 
 export function handshakeFrom(node: NodeId, { epoch = 1, diskId = 'i' } = {}): Handshake {
-  const [clusterId, record] = [asClusterId('c'.repeat(32)), null]
+  const clusterId = asClusterId('c'.repeat(32))
+  const record = null
   const bootstrap = { members: 'n1,n2,n3', limits: {}, backup: null, clusterId, bootstrapped: true, record }
   return {
     version: protocolVersion,

@@ -16,7 +16,9 @@ import { Ended, ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
 import { handshakeFrom } from './handshakes.ts'
 
-const [n1, self, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
+const n1 = asNodeId('n1')
+const self = asNodeId('n2')
+const n3 = asNodeId('n3')
 const members = [n1, self, n3]
 const lostDisk = asDiskId('d'.repeat(32))
 const unknownDiskGraceMs = 500

@@ -6,7 +6,8 @@ import { PeerHistories } from '../../../src/node/membership/peer-histories.ts'
 import type { Message } from '../../../src/raft/message.ts'
 import type { PeerHistory } from '../../../src/storage/log-store.ts'
 
-const [n2, n3] = [asNodeId('n2'), asNodeId('n3')]
+const n2 = asNodeId('n2')
+const n3 = asNodeId('n3')
 const disk = asDiskId('first')
 
 /** The handshake of n2 after a restart, which reports the log position on its disk. */
@@ -33,7 +34,8 @@ function accepted(term: number, matchIndex: number): Message {
 
 /** n2 says that it has no such entry. */
 function denied(term: number, index: number): Message {
-  const [rejectedIndex, hintIndex] = [asIndex(index), asIndex(index - 1)]
+  const rejectedIndex = asIndex(index)
+  const hintIndex = asIndex(index - 1)
   return { kind: 'appendRejected', term: asTerm(term), round: 1, rejectedIndex, hintIndex, hintTerm: asTerm(term) }
 }
 

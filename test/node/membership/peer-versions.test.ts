@@ -7,7 +7,9 @@ import type { NodeId } from '../../../src/base/ids.ts'
 import { PeerVersions } from '../../../src/node/membership/peer-versions.ts'
 import { handshakeFrom } from './handshakes.ts'
 
-const [n1, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
+const n1 = asNodeId('n1')
+const n2 = asNodeId('n2')
+const n3 = asNodeId('n3')
 const newer: ReleaseInfo = { release: '2.0.0', maxVersion: asClusterVersion(2) }
 const waitMs = 600_000
 
@@ -80,7 +82,8 @@ t.test('H40 an unreachable member blocks the upgrade, because it may return with
 })
 
 t.test('a new cluster of newer releases is upgraded immediately, unless a member was seen with 0.1.0', async (t) => {
-  const [fresh, mixed] = [new Harness(), new Harness()]
+  const fresh = new Harness()
+  const mixed = new Harness()
   for (const harness of [fresh, mixed]) harness.peerVersions.bootstrapped()
   mixed.meet(n3, firstRelease)
   for (const harness of [fresh, mixed]) for (const member of [n2, n3]) harness.meet(member, newer)

@@ -62,7 +62,8 @@ t.test('the quarantine is the largest TTL plus the lock delay, with or without a
 })
 
 t.test('the quarantine covers a deadline that lies further ahead than the current TTL', async (t) => {
-  const [withSession, without] = [new Table(), new Table()]
+  const withSession = new Table()
+  const without = new Table()
   withSession.renew({ session: withSession.open(hour), ttlMs: 1000 })
   without.renewGrant(without.hold({ ttlMs: hour }).token, { ttlMs: 1000 })
   for (const table of [withSession, without]) {
@@ -148,7 +149,8 @@ t.test('replicated identities are restored with a warning, and their permissions
 
 t.test('leases quarantine all locks unless it is known which locks their holder could take', async (t) => {
   const longKey = (table: Table, name: string, actor: object) => [{ ...setKey(table, name, hour), ...actor }]
-  const [table, open] = [sharedTable(), new Table()]
+  const table = sharedTable()
+  const open = new Table()
   const cases = {
     'no access file': [restored(table, longKey(table, 'a/1', by('ann'))), ['ann']],
     'an identity that is not in the file': [restored(table, longKey(table, 'a/1', by('cy')), { permissions }), ['cy']],

@@ -11,7 +11,9 @@ import type { OperatorDeps } from '../../../src/node/operators/requests.ts'
 import { Transfers } from '../../../src/node/operators/transfers.ts'
 import { DriverHarness } from '../core/driver-harness.ts'
 
-export const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
+export const self = asNodeId('n1')
+export const n2 = asNodeId('n2')
+export const n3 = asNodeId('n3')
 export const newDisk = asDiskId('new')
 
 /** n1 leads if it is the only member. Otherwise n2 does. */

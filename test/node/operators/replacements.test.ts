@@ -6,7 +6,8 @@ import { replaceWaitMs } from '../../../src/node/operators/replacements.ts'
 import { firstDiskOf } from '../../support/raft/bootstrap.ts'
 import { n2, n3, newDisk, OperatorHarness, self } from './harness.ts'
 
-const [first, second] = [asDiskId('first'), asDiskId('second')]
+const first = asDiskId('first')
+const second = asDiskId('second')
 
 /** Records each result together with its member and disk. */
 class ReplacementHarness extends OperatorHarness {

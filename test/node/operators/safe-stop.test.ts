@@ -20,7 +20,8 @@ function cluster(size: number, draws: readonly number[] = [0.1, 0.7, 0.4]) {
   const timers: { at: number; fire: () => void }[] = []
   const stopped = new Set<string>()
   const warnings: string[] = []
-  let [now, drawn] = [0, 0]
+  let now = 0
+  let drawn = 0
   const random = () => draws[drawn++ % draws.length] ?? 0
   const setTimer = (delayMs: number, fire: () => void) => {
     timers.push({ at: now + delayMs, fire })

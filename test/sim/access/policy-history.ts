@@ -56,7 +56,8 @@ export class PolicyHistory {
   /** The caller under each policy that has applied since that time, before and after the expiry of its key. */
   principals(key: string | null, since: number): readonly Principal[] {
     return this.policiesSince(since).flatMap((policy) => {
-      const [earlier, current] = [new Principal(policy, key, since), new Principal(policy, key, this.#now())]
+      const earlier = new Principal(policy, key, since)
+      const current = new Principal(policy, key, this.#now())
       return earlier.isRevoked === current.isRevoked ? [current] : [earlier, current]
     })
   }

@@ -212,7 +212,8 @@ export function findMismatch(request: ExchangeRequest, answer: ExchangeResponse)
   const requested = { ...fieldsOf(request.body), ...namedIn(request.path) }
   const returned = fieldsOf(answer.body)
   for (const name of ['lock', 'session', 'token', 'requestId']) {
-    const [before, after] = [requested[name], returned[name]]
+    const before = requested[name]
+    const after = returned[name]
     if (before === undefined || after === undefined || before === null || after === null || before === after) continue
     return `${request.method} ${request.path} with ${name} ${JSON.stringify(before)} was answered for ${JSON.stringify(after)}`
   }

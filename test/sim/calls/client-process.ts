@@ -81,7 +81,8 @@ export class ClientProcess {
     events: LinkEvents,
   ): RenewerLink {
     const { clock, main, renewal } = this
-    const [toRenewer, fromRenewer]: [ToRenewer[], FromRenewer[]] = [[], []]
+    const toRenewer: ToRenewer[] = []
+    const fromRenewer: FromRenewer[] = []
     const renewer = new Renewer(options, {
       ...{ clock, random, kill },
       setTimer: (delayMs, fire) => renewal.setTimer(delayMs, fire),

@@ -60,7 +60,8 @@ export async function watchLocks(client: LockClient, holder: Holder, log: EventL
           expected === null || JSON.stringify(expected) === JSON.stringify(logged),
           () => `C28: a watch skips or repeats events: after ${after}, it yields ${JSON.stringify(event)}`,
         )
-        const [known, live] = [requestsAfter(received), requestsAfter(logged)]
+        const known = requestsAfter(received)
+        const live = requestsAfter(logged)
         assert(known === live, () => `C28: at ${id}, a watch knows the requests [${known}] instead of [${live}]`)
       }
       after = id

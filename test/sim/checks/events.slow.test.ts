@@ -4,7 +4,8 @@ import { Table } from '../../lockfsm/table.ts'
 import { EventChecks } from './events.ts'
 
 t.test('an event that is lost, duplicated or sent with the wrong cursor is detected', async (t) => {
-  const [table, checks] = [new Table(), new EventChecks()]
+  const table = new Table()
+  const checks = new EventChecks()
   table.entry(
     null,
     ['a', 'b'].map((lock) => table.numbered(table.acquireCommand({ lock }))),

@@ -257,7 +257,8 @@ export class LogChecks {
   /** Throws if the log's fields are inconsistent. */
   check(log: Log): void {
     const { start, lastIndex, lastTime, spans, window, windowBytes } = log
-    const [first, last] = [window[0], window.at(-1)]
+    const first = window[0]
+    const last = window.at(-1)
     const sums = [start.index, start.term, lastIndex, lastTime, spans.length, window.length, windowBytes]
     const isAsBefore = this.#first === first && this.#last === last && isSameTotals(this.#sums, sums)
     if (isAsBefore) return

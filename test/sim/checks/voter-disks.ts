@@ -50,7 +50,8 @@ export class VoterDisks {
       assert(termAt(raft.log, raft.commitIndex) === entry.term, `${what} before a commit in its term`)
       const previous = this.#changesUpTo(machine, raft, index - 1).at(-1)?.index ?? 0
       assert(previous <= raft.commitIndex, `${what} before entry ${previous} is committed`)
-      const [from, to] = [this.for(machine, raft, index - 1), this.for(machine, raft, index)]
+      const from = this.for(machine, raft, index - 1)
+      const to = this.for(machine, raft, index)
       const differing = new Set([...from.keys(), ...to.keys()].filter((id) => from.get(id) !== to.get(id)))
       assert(differing.size <= 1 && to.size > 0, `${what}, ${differing.size} voters at once`)
     }

@@ -24,7 +24,8 @@ export function intrude({ random, frontend, nodes, leaderTable }: IntruderDeps):
   const state = leaderTable()
   const victims = state === null ? [] : ownedRequests(state)
   if (state === null || victims.length === 0) return
-  const [victim, node] = [random.pick(victims), random.pick(nodes)]
+  const victim = random.pick(victims)
+  const node = random.pick(nodes)
   const identity = random.chance(0.25) ? anonymous : intruder
   if (victim.options.key !== undefined && random.chance(0.6)) {
     const { name } = victim.lock
@@ -61,7 +62,8 @@ function ownedRequests({ sessions, sessionless }: LockState): readonly Request[]
 
 function requestsAgainst(victim: Request): readonly ApiRequest[] {
   const { token } = victim
-  const [lock, session] = [victim.lock.name, victim.session?.id]
+  const lock = victim.lock.name
+  const session = victim.session?.id
   const params = { lock }
   const byToken: ApiRequest[] = [
     { operation: 'releaseLock', params, body: { token, session } },

@@ -104,7 +104,8 @@ export class KeyJob {
   *#readTtl(key: HeldKey): Task {
     const { history, timeline } = this.#deps
     const { lock, token } = key
-    const [called, sentAt] = [history.beginRead(lock), timeline.now]
+    const called = history.beginRead(lock)
+    const sentAt = timeline.now
     const result = yield* this.#transact((keys) => (keys.get(lock)?.token === token ? keys.ttlMs(lock) : undefined))
     if (result.kind !== 'done') return
     called.answered({ kind: 'check', token, result: result.value !== undefined })
@@ -114,7 +115,8 @@ export class KeyJob {
   /** Nothing else would end a key without a TTL, so the client retries its release until it gets a response. */
   *#holdWithoutTtl(key: HeldKey): Task {
     const { random, timeline, style } = this.#deps
-    const [sentAt, holdMs] = [timeline.now, random.exponential(style.holdMs) + Math.min(this.#ttlMs, 2000)]
+    const sentAt = timeline.now
+    const holdMs = random.exponential(style.holdMs) + Math.min(this.#ttlMs, 2000)
     const result = yield* this.#transact((keys) => this.#isMine(keys, key) && keys.expire(key.lock, Infinity))
     const validForMs = this.#hasAbandonedExtension ? Math.min(holdMs, this.#ttlMs) : holdMs
     if (result.kind === 'done' && result.value) this.#rely(key, sentAt, validForMs)
@@ -126,7 +128,8 @@ export class KeyJob {
   *#release(key: HeldKey): Task<boolean> {
     const { history, checks, name: client } = this.#deps
     const { lock, token } = key
-    const [released, read] = [history.release(lock, token), history.beginRead(lock)]
+    const released = history.release(lock, token)
+    const read = history.beginRead(lock)
     checks.exclusion.end({ client, lock, token })
     const result = yield* this.#changeIfMine(key, (keys) => keys.delete(lock))
     if (result.kind !== 'done') return false

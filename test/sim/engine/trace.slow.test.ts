@@ -4,7 +4,8 @@ import { asIndex, asNodeId } from '../../../src/base/ids.ts'
 import { Timeline } from './timeline.ts'
 import { Trace } from './trace.ts'
 
-const [n1, n2] = [asNodeId('n1'), asNodeId('n2')]
+const n1 = asNodeId('n1')
+const n2 = asNodeId('n2')
 
 /** The hash of a run with a frame, a note and another frame. */
 function hashOf(run: { bytes?: readonly number[]; note?: string; from?: typeof n1; atMs?: number } = {}): string {

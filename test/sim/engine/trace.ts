@@ -4,7 +4,9 @@
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { LogBatch } from '../../../src/storage/log-store.ts'
 
-const [turned, wrote, answered] = [1, 2, 3]
+const turned = 1
+const wrote = 2
+const answered = 3
 
 export class Trace {
   readonly #timeline: { readonly now: number }
@@ -23,7 +25,8 @@ export class Trace {
   frame(from: NodeId, to: NodeId, bytes: Uint8Array): void {
     this.#mixTime()
     this.#mix(numberOf(from) * 256 + numberOf(to))
-    let [high, low] = [this.#high, this.#low]
+    let high = this.#high
+    let low = this.#low
     for (const byte of bytes) {
       high = Math.imul(high ^ byte, 0x01000193)
       low = Math.imul((low + byte) | 0, 0x85ebca6b) ^ (low >>> 13)
@@ -74,7 +77,8 @@ export class Trace {
     if (this.hash === other.hash) return null
     const common = Math.min(this.#seconds.length, other.#seconds.length)
     for (let place = 0; place < common; place++) {
-      const [mine, theirs] = [this.#seconds[place], other.#seconds[place]]
+      const mine = this.#seconds[place]
+      const theirs = other.#seconds[place]
       if (mine?.hash !== theirs?.hash) return Math.min(mine?.second ?? 0, theirs?.second ?? 0)
     }
     return Math.min(this.#second, other.#second)

@@ -62,7 +62,8 @@ function disturb(world: World): void {
   const random = world.random.fork('bad founding')
   for (let count = 0; count < 30; count++) {
     timeline.at(random.between(0, 8000), () => {
-      const [a, b] = [random.pick(machines), random.pick(machines)]
+      const a = random.pick(machines)
+      const b = random.pick(machines)
       if (a === b || timeline.now >= world.healedAt) return
       if (random.chance(0.5)) return network.reset(a.id, b.id)
       network.cut(a.id, b.id)

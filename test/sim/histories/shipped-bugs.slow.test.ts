@@ -69,7 +69,8 @@ t.test(
   async (t) => {
     const s = fixture({ compaction: eagerCompaction })
     const { script, a, b, c } = s
-    const [kept, dead] = [asLockName('kept'), asLockName('dead')]
+    const kept = asLockName('kept')
+    const dead = asLockName('dead')
     const grant = script.hold(c, { lock: kept, ttlMs: 600_000 })
     const { session } = script.openSession(c, 20_000)
     const crashed = script.hold(c, { lock: dead, session, ttlMs: null })

@@ -81,7 +81,8 @@ t.test('a member that makes a checkpoint while its disk still trims keeps no mor
   untilNextCheckpointEntry()
   // B finishes the first checkpoint and begins a slow trim, during which it makes the second.
   script.isolate(b)
-  const [checkpoints, firstIndex] = [b.checkpoints.length, b.disk.durable().firstIndex]
+  const checkpoints = b.checkpoints.length
+  const firstIndex = b.disk.durable().firstIndex
   b.disk.slow(400)
   b.disk.resume()
   script.advance(20)

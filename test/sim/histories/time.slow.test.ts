@@ -159,7 +159,8 @@ t.test("L1 a crashed holder's lock passes on in time, even if the leader dies wi
 t.test('H9 in an idle store, cluster time keeps up with real time', async (t) => {
   const script = new Script().bootstrap()
   script.openSession(script.leader, 60_000)
-  const [time, now] = [script.clusterTime, script.now]
+  const time = script.clusterTime
+  const now = script.now
   script.advance(20_000)
   const share = (script.clusterTime - time) / (script.now - now)
   t.ok(share > 0.97 && share < 1.002, `at ${share} of real time`)

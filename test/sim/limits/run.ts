@@ -118,7 +118,8 @@ class LimitsNode {
     const { state } = rebuilder
     assert(state !== null, 'S3: a backup is empty')
     checkLoadedState(table, state)
-    const [live, stored] = [recordsOf(table), recordsOf(state)]
+    const live = recordsOf(table)
+    const stored = recordsOf(state)
     const differing = [...live, ...stored].filter((record) => !live.has(record) || !stored.has(record))
     assert(differing.length === 0, () => `S7: a backup and its node differ in these records:\n${differing.join('\n')}`)
     return rebuilder

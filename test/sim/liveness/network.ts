@@ -67,7 +67,8 @@ export class PeerNetwork {
   }
 
   #dial(process: MemberProcess, to: NodeId, handlers: LinkHandlers): Link {
-    const [out, back] = [this.path(process.id, to), this.path(to, process.id)]
+    const out = this.path(process.id, to)
+    const back = this.path(to, process.id)
     const near = new LinkEnd(process, to, { sends: out, dialed: out })
     near.handlers = handlers
     this.#ends.push(near)

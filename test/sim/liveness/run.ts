@@ -21,7 +21,8 @@ import type { Bounds } from './workloads.ts'
 
 const recoveryMs = 15_000
 /** The time between an earlier fault and the next, and between two faults of successive leaders that look like load (H93). */
-const [restMs, probationMs] = [10_000, 30_000]
+const restMs = 10_000
+const probationMs = 30_000
 const slowBounds: Bounds = { callMs: 10_000, noticeMs: 10_000, ttlStretch: 2 }
 
 type Log = (line: string) => void
@@ -57,7 +58,8 @@ export async function runLivenessSeeds(
 /** Rejects if a guarantee is violated. */
 export async function runLivenessSeed(seed: number, servers: SharedServers, log?: Log): Promise<Summary> {
   const random = createRandom(`liveness ${seed}`)
-  const [nodes, backgroundShare] = [random.pick([3, 3, 3, 5]), random.pick([0.01, 0.15])]
+  const nodes = random.pick([3, 3, 3, 5])
+  const backgroundShare = random.pick([0.01, 0.15])
   const preferences = drawPreferences(createRandom(`preferences ${seed}`), nodes)
   const overrides = preferences.lists.map((preferredLeaders) => ({ preferredLeaders }))
   const cluster = await SlowCluster.start({ nodes, backgroundShare, seed, servers, overrides })
@@ -102,7 +104,8 @@ async function prepare(cluster: SlowCluster, setting: Setting, calmMs: number): 
   // While a lock is held, the leader writes twice a second.
   const lock = await cluster.client().acquire('earlier')
   await awaitTransfer(cluster)
-  const [term, leader] = [cluster.term, leaderOf(cluster)]
+  const term = cluster.term
+  const leader = leaderOf(cluster)
   const heal = cluster.inject(earlier.node, earlier.fault)
   await cluster.sleep(earlier.forMs)
   heal()
@@ -122,7 +125,8 @@ async function play(cluster: SlowCluster, setting: Setting, scenario: Scenario, 
   const { majority, core, passing, passingMs, lasting } = scenario
   const checks = await Promise.all(drawWorkloads(random).map((start) => start(cluster)))
   await awaitTransfer(cluster)
-  const [firstTerm, first] = [cluster.term, leaderOf(cluster)]
+  const firstTerm = cluster.term
+  const first = leaderOf(cluster)
   const faultsOf = (node: NodeId) => lasting.flatMap(([id, fault]) => (id === node ? [fault] : []))
   const isRepeated = firstTerm > 1 && lasting.some(([, { kind }]) => kind === setting.earlier?.fault.kind)
   await cluster.sleep(isRepeated ? probationMs : 1000)
@@ -136,7 +140,8 @@ async function play(cluster: SlowCluster, setting: Setting, scenario: Scenario, 
   await cluster.sleep(recoveryMs)
   await awaitTransfer(cluster)
 
-  const [term, leader] = [cluster.term, leaderOf(cluster)]
+  const term = cluster.term
+  const leader = leaderOf(cluster)
   const distanceMs = Math.max(0, ...setting.roundTripsMs)
   const isSlow = (node: NodeId): boolean =>
     majority === 'healthy' && faultsOf(node).some((fault) => isClearlySlow(fault, distanceMs))

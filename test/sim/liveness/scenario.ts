@@ -29,7 +29,8 @@ export function drawScenario(random: Random, { ids, leader, hasRegions }: Placem
     .map((id) => ({ id, rank: id === leader && random.chance(0.4) ? 1 : random.next() }))
     .sort((a, b) => a.rank - b.rank)
     .map(({ id }) => id)
-  const [core, others] = [shuffled.slice(0, majority(ids.length)), shuffled.slice(majority(ids.length))]
+  const core = shuffled.slice(0, majority(ids.length))
+  const others = shuffled.slice(majority(ids.length))
   const kind = random.pick(['healthy', 'healthy', 'healthy', 'healthy', 'slow', 'slow', 'uniform'] as const)
   const calm = { majority: kind, core, passing: [], passingMs: 0 }
   // Writes of 2 s within the quorum leave a call no time for round trips between regions.
@@ -72,6 +73,7 @@ function drawLasting(random: Random, core: readonly NodeId[]): readonly Fault[] 
       { kind: random.pick(['cut', 'firewall', 'firewall']), direction: random.pick(['in', 'out']), ...links },
     ])
   }
-  const [first, second] = [draw(), draw()]
+  const first = draw()
+  const second = draw()
   return first.kind !== second.kind && random.chance(0.25) ? [first, second] : [first]
 }

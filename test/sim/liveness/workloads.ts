@@ -49,7 +49,8 @@ const readiness: Workload = async (cluster) => async () => {
 
 const takeover: Workload = async (cluster) => async (bounds) => {
   const ttlMs = bounds.ttlStretch === 1 ? 8000 : 15_000
-  const [holder, waiter] = [cluster.client(), cluster.client()]
+  const holder = cluster.client()
+  const waiter = cluster.client()
   await Promise.all([holder.inspect('takeover'), waiter.inspect('takeover')])
   const sentAt = cluster.time.now()
   await holder.acquire('takeover', { ttlMs })
@@ -110,7 +111,8 @@ const schedule: Workload = async (cluster) => {
 
 const partitions: Workload = async (cluster) => {
   const join = () => cluster.client().partitions('orders', 2, ({ signal }) => once(signal, 'abort'))
-  const [leaving, staying] = [join(), join()]
+  const leaving = join()
+  const staying = join()
   const takeAll = async (): Promise<void> => {
     while (staying.partitions.length < 2) await cluster.sleep(100)
   }

@@ -147,7 +147,8 @@ export class Frontend {
           if (isDecided(response) && isLinearizable(request)) checkResult(response.index)
           if ('body' in result && result.body instanceof RawBody) discard(result.body)
           checkIsValid(request, response, versionAtStart)
-          const [isSent, tag] = [end.respond(response as ApiResponse<Name>), tagOf(request)]
+          const isSent = end.respond(response as ApiResponse<Name>)
+          const tag = tagOf(request)
           if (isSent && response.kind === 'ok' && tag !== null) this.grantsSent.add(tag)
         },
         fail: (error) => {
@@ -222,7 +223,8 @@ export class Frontend {
       const command = request.build(replica?.clusterTime ?? asClusterTime(0))
       if (replica === null) return void end.respond({ kind: 'notDone', code: 'no_leader' })
       const respond = (result: CommandResult): boolean => {
-        const [isSent, tag] = [end.respond(result), attemptTagOf(command)]
+        const isSent = end.respond(result)
+        const tag = attemptTagOf(command)
         if (isSent && result.kind === 'outcome' && result.result.kind === 'granted' && tag !== null)
           this.grantsSent.add(tag)
         return isSent

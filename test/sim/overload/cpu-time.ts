@@ -15,7 +15,8 @@ export function chargeCpuTime(cluster: SlowCluster, unitMs: number): void {
     return cost
   }
   for (const id of cluster.ids) {
-    const [replica, processor] = [cluster.replicaOf(id), cluster.processorOf(id)]
+    const replica = cluster.replicaOf(id)
+    const processor = cluster.processorOf(id)
     precondition(replica !== null, 'every node runs')
     const charged =
       <Args extends unknown[], Result>(work: (...args: Args) => Result) =>
@@ -23,7 +24,8 @@ export function chargeCpuTime(cluster: SlowCluster, unitMs: number): void {
         processor.spend(2 * unitMs)
         return work(...args)
       }
-    const [call, read] = [charged(replica.call.bind(replica)), charged(replica.read.bind(replica))]
+    const call = charged(replica.call.bind(replica))
+    const read = charged(replica.read.bind(replica))
     replica.call = (request) => call(Object.assign(request, { respond: charged(request.respond.bind(request)) }))
     replica.read = (request) => read({ ready: charged(() => request.ready()), noLeader: () => request.noLeader() })
     const { compaction, table } = replica

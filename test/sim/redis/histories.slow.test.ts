@@ -263,7 +263,8 @@ for (const [where, timeoutMs] of [
   t.test(`H85 a cleanup does not overtake an acquire that was abandoned after ${timeoutMs} ms`, async (t) => {
     const world = await start(t)
     const { cluster, time, follower, call, open } = world
-    const [first, second] = [await open(follower), await open(world[where])]
+    const first = await open(follower)
+    const second = await open(world[where])
     await call(second, ['GET', 'another key'])
     for (const node of cluster.nodes) time.setTimer(300, stallDisk(node))
     t.equal(await call(first, acquire, timeoutMs), 'timeout')

@@ -33,7 +33,8 @@ const faults: Record<
   },
   transfer: (_, { member }) => (member.node?.replica?.operators.transfer({ to: null, done: () => {} }), () => {}),
   partition: (cluster, node, random) => {
-    const [since, heal] = [cluster.time.now(), cluster.isolate(node)]
+    const since = cluster.time.now()
+    const heal = cluster.isolate(node)
     // A partition too short for the node to notice is only a slow network, against which Redis has no defense either.
     return () => heal(() => (cluster.time.now() - since > patientMs ? random.between(0, 1500) : random.between(0, 300)))
   },

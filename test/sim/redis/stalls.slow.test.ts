@@ -90,7 +90,8 @@ t.test('H86 a waiting client releases a key that it took at another node during 
 
 t.test('H86 an abandoned cleanup deletes a key that another node granted before its client gave up', async (t) => {
   const { cluster, time, leader, follower, call, open, settledValue } = await start(t)
-  const [first, second] = [await open(leader), await open(follower)]
+  const first = await open(leader)
+  const second = await open(follower)
   for (const node of cluster.nodes) time.setTimer(150, stallDisk(node))
   time.setTimer(600, cluster.hold(follower, leader))
   t.same([await call(first, acquire, 100), await call(second, release, 400)], ['timeout', 'timeout'])

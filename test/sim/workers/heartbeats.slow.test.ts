@@ -21,7 +21,9 @@ const lockOf = (partition: unknown): string => `/v1/locks/orders%2Fpartitions%2F
 t.test('workers of both kinds balance with the fewest moves, before the upgrade is finalized', async (t) => {
   const group = await start(t, { nodes: 3, maxVersion: asClusterVersion(7) })
   const count = 12
-  const [a, b, c] = [group.join('a', { count }), group.joinNode('b', { count }), group.join('c', { count })]
+  const a = group.join('a', { count })
+  const b = group.joinNode('b', { count })
+  const c = group.join('c', { count })
   await group.untilBalanced([a, b, c], count)
   group.log.length = 0
   const d = group.join('d', { count })
@@ -63,7 +65,8 @@ t.test('a settled worker writes only one renewal per second', async (t) => {
     table()?.nextSequence,
     ...[...(table()?.locks.values() ?? [])].map(({ holder }) => holder?.options.revision),
   ]
-  const [before, sent] = [written(), workers[0]?.link.sent.length ?? 0]
+  const before = written()
+  const sent = workers[0]?.link.sent.length ?? 0
   await group.pass(10_000)
   t.same(written(), before)
   t.ok((workers[0]?.link.sent.length ?? Infinity) - sent <= 10)
@@ -196,10 +199,8 @@ t.test('a host in a crash loop costs one share', async (t) => {
 
 t.test('differing lists converge, and are reported once', async (t) => {
   const group = await start(t)
-  const [old, next] = [
-    ['eu', 'us', 'br', 'jp'],
-    ['eu', 'us', 'br', 'jp', 'in', 'au'],
-  ]
+  const old = ['eu', 'us', 'br', 'jp']
+  const next = ['eu', 'us', 'br', 'jp', 'in', 'au']
   const a = group.joinNode('a', { names: old })
   await group.untilBalanced([a], 4)
   const b = group.join('b', { names: next })

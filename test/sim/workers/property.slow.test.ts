@@ -53,7 +53,8 @@ class World {
   }
 
   async apply({ kind, pick }: History['steps'][number]): Promise<void> {
-    const [group, random] = [this.#group, this.#random]
+    const group = this.#group
+    const random = this.#random
     const { cluster } = group
     const link = this.links[pick % this.links.length] ?? assert.fail()
     const lock = `orders/partitions/${pick % this.#history.count}`

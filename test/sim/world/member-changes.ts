@@ -77,7 +77,8 @@ export class MemberChanges {
     this.#managesMachines = true
     const asked = this.#world.machine(random.pick(this.#members).id)
     const spares = machines.filter((machine) => !this.isMember(machine))
-    const [member, isForced] = [victim.id, random.chance(0.5)]
+    const member = victim.id
+    const isForced = random.chance(0.5)
     if (spares.length > 0 && random.chance(0.65)) return this.#add(asked, random.pick(spares), isForced)
     if (random.chance(0.25))
       return this.ask(asked, { kind: 'move', member, address: addressOf(member, ++this.#lastPort), isForced: true })

@@ -372,7 +372,8 @@ export class World {
   #sent(from: NodeId, to: NodeId, bytes: Uint8Array): () => void {
     this.trace.frame(from, to, bytes)
     const frame = this.#decoded(bytes)
-    const [sender, receiver] = [this.machine(from), this.machine(to)]
+    const sender = this.machine(from)
+    const receiver = this.machine(to)
     if (frame.kind === 'forward') {
       checkEpochs(frame, sender.node?.replica?.table)
       this.lockChecks.commandOrder.sent(frame)

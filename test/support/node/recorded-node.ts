@@ -142,7 +142,8 @@ export class RecordedNode {
     if (this.#checkpoint === null) return null
     const { checkpoint, records } = this.#checkpoint
     this.openViews++
-    let [at, isOpen] = [0, true]
+    let at = 0
+    let isOpen = true
     return {
       checkpoint,
       read: (bytesMax, done) => {

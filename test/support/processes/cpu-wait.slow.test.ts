@@ -3,7 +3,9 @@ import { CpuWait } from './cpu-wait.ts'
 
 /** Returns a function that fakes a process's /proc state at a given time, and returns its measured CPU wait. */
 function watch() {
-  let [now, schedstat, stat] = [0, '', '']
+  let now = 0
+  let schedstat = ''
+  let stat = ''
   const wait = new CpuWait(7, { now: () => now, read: (path) => (path === '/proc/7/schedstat' ? schedstat : stat) })
   return (at: number, state: 'R' | 'S', { ranMs, waitedMs }: { ranMs: number; waitedMs: number }): number => {
     now = at

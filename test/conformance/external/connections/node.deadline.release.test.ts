@@ -8,7 +8,8 @@ import { subjectsOn } from './subjects.ts'
 t.setTimeout(1_800_000)
 const timeout = 600_000
 
-const [oldest, newest] = [subjectsOn('oldest'), subjectsOn('newest')]
+const oldest = subjectsOn('oldest')
+const newest = subjectsOn('newest')
 
 // The CLI connects through the client, so one runtime is enough for it.
 const subjects = [

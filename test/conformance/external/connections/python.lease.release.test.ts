@@ -7,7 +7,8 @@ import { subjectsOn } from './subjects.ts'
 t.setTimeout(1_800_000)
 const timeout = 600_000
 
-const [oldest, newest] = [subjectsOn('oldest'), subjectsOn('newest')]
+const oldest = subjectsOn('oldest')
+const newest = subjectsOn('newest')
 
 // Both interfaces share the transport, so one runtime is enough for asyncio.
 const subjects = [

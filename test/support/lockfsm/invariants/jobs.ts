@@ -88,7 +88,8 @@ function checkEvictableRuns(state: LockState, jobs: readonly Job[]): void {
   const { dated, shares, largestFirst } = state.jobs.evictable
   const ofClass = (each: EvictionClass): RunRecord[] =>
     jobs.flatMap((job) => [...job.runsByName.values()].filter((run) => evictionClassOf(state, job, run) === each))
-  const [undated, newestDated] = [ofClass('undated'), ofClass('newestDated')]
+  const undated = ofClass('undated')
+  const newestDated = ofClass('newestDated')
   checkDatedRuns(dated, ofClass('dated'))
   checkOrdered(largestFirst, [...shares.values()], 'the shares of the history are sorted by size')
   assert(
