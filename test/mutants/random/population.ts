@@ -66,7 +66,7 @@ export async function mutantsOf(file: string): Promise<readonly RandomMutant[]> 
     end: offsetOf(location.end),
     replacement,
   }))
-  return [...replacements, ...removalsIn(text)].map(({ start, end, replacement }) => ({
+  const mutants = [...replacements, ...removalsIn(text)].map(({ start, end, replacement }) => ({
     id: createHash('sha256').update([file, start, end, replacement].join()).digest('hex').slice(0, 10),
     file,
     line: sourceLineAt(start),
@@ -75,6 +75,8 @@ export async function mutantsOf(file: string): Promise<readonly RandomMutant[]> 
     original: text.slice(start, end),
     replacement,
   }))
+  // Code without a source line is the compiler's own, such as its implementation of `using`.
+  return mutants.filter(({ line }) => line > 0)
 }
 
 async function strykerMutantsOf(text: string): Promise<readonly StrykerMutant[]> {
