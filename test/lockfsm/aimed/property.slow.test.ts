@@ -12,7 +12,7 @@ function checkBatch(batch: number, check: (seed: number) => void): void {
 }
 
 for (let batch = 1; batch <= runCount(50); batch++) {
-  t.test(`every view agrees with its reference in the aimed histories of batch ${batch}`, async (t) => {
+  t.test(`the views agree with their references in the aimed histories of batch ${batch}`, async (t) => {
     checkBatch(batch, checkAimedViews)
     t.pass()
   })
