@@ -368,6 +368,18 @@ t.test('when the node stops, calls that were never sent are answered noLeader, a
   t.same([harness.calls.open, harness.calls.queued], [0, 0])
 })
 
+t.test('a stalled node ends its waits and withdraws them, and keeps its other calls', async (t) => {
+  const harness = new Harness()
+  harness.begin()
+  harness.send()
+  harness.queue()
+  harness.begin(release)
+  harness.calls.endWaits()
+  harness.pass(1)
+  t.same([harness.responses, harness.withdrawn], [['unknown'], [attempt]])
+  t.same([harness.calls.open, harness.calls.queued], [1, 0])
+})
+
 t.test('H19 a call whose outcome a snapshot skipped is answered unknown, and nothing is withdrawn', async (t) => {
   for (const isQueued of [false, true]) {
     const harness = new Harness()

@@ -135,6 +135,15 @@ t.test('only the newest 32 indices are kept and compared', async (t) => {
   t.equal(heard(n3, 1, { at: 9 }), 'differs')
 })
 
+t.test('of the indices ahead of this node the nearest 32 are kept, in whatever order they arrive', async (t) => {
+  const { made, heard } = clusterOf(3)
+  for (let index = 100; index > 0; index--) heard(n2, 1, { at: index })
+  made(2, { at: 2 })
+  t.equal(heard(n3, 1, { at: 2 }), 'differs')
+  made(2, { at: 32 })
+  t.equal(heard(n3, 1, { at: 32 }), 'differs')
+})
+
 t.test('digests of members that are far ahead do not evict local ones', async (t) => {
   const { digests, made, heard } = clusterOf(3)
   for (let index = 1000; index <= 1100; index++) heard(n2, 1, { at: index })

@@ -9,7 +9,7 @@ import { MemberStatuses } from '../../../src/node/operators/member-statuses.ts'
 import { DriverHarness } from '../core/driver-harness.ts'
 import { n2, n3, self } from './harness.ts'
 
-function setUp({ versionOfN3 = 5, sources = [] as ConfigSource[] } = {}) {
+function setUp({ versionOfN3 = 5, sources = [] as ConfigSource[], isN3Connected = true } = {}) {
   const { host, core } = new DriverHarness([self, n2, n3])
   const sent: string[] = []
   const frames: StatusFrame[] = []
@@ -27,7 +27,7 @@ function setUp({ versionOfN3 = 5, sources = [] as ConfigSource[] } = {}) {
       preferredLeaders: () => [{ member: n2, waitMs: 10_000 }],
       slowLinks: () => [n2],
       fitness: { canVote: true, canServeClients: true },
-      isConnected: () => true,
+      isConnected: (member) => member !== n3 || isN3Connected,
     },
     peerVersions: { releaseOf: (id) => ({ release: '', maxVersion: asClusterVersion(id === n3 ? versionOfN3 : 5) }) },
     send: (to, frame) => {
@@ -78,6 +78,20 @@ t.test('a member that runs an older release is not asked', async (t) => {
   report(n2, 1)
   t.same(sent, ['n2 statusRequest 1'])
   t.same(results, ['n1,n2'])
+})
+
+t.test('a stop check counts on a voter without a report only if it is connected and too old to report', async (t) => {
+  const maySecondNodeStop = (options: Parameters<typeof setUp>[0]): boolean[] => {
+    const { host, statuses, report } = setUp(options)
+    const verdicts: boolean[] = []
+    statuses.checkStop(n2, ({ isSafe }) => verdicts.push(isSafe))
+    report(n2, 1)
+    statuses.turn(host.now() + 500)
+    return verdicts
+  }
+  t.same(maySecondNodeStop({ versionOfN3: 4 }), [true])
+  t.same(maySecondNodeStop({ versionOfN3: 4, isN3Connected: false }), [false])
+  t.same(maySecondNodeStop({ versionOfN3: 5 }), [false])
 })
 
 t.test('a silent member is left out after the timeout, and its late report is ignored', async (t) => {
