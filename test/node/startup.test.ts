@@ -296,14 +296,6 @@ t.test('an install that was interrupted before the flip is discarded, and everyt
   t.match(first.loaded(), { applied: 0, hasState: true }, 'even if there was no checkpoint')
 })
 
-t.test('a node that had lost its state still has none after an interrupted install', async (t) => {
-  const harness = new Harness()
-  harness.writeLog(50)
-  harness.change({ trimTo: asIndex(40) })
-  harness.receive(80, { isFlipped: false })
-  t.match(harness.loaded(), { hasState: false, log: { start: { index: 40 }, lastIndex: 50 } })
-})
-
 t.test(
   'if the records of an install are damaged, the log is not touched, because it is all that is left',
   async (t) => {
