@@ -43,7 +43,7 @@ type State =
 export class Lifecycle {
   #state: State = { kind: 'starting', parts: null }
   /** Both databases can report the same deletion, and only the first report counts. */
-  #hasSeenDeletion = false
+  #pendingExit: Promise<never> | null = null
 
   /** Takes over the signals and the uncaught errors of this process. */
   installHandlers(): void {
@@ -81,11 +81,10 @@ export class Lifecycle {
     this.#exitAfterDeletion(config, deletion)
   }
 
-  /** Exits soon, because files of a database were deleted. */
-  onDeletion(config: Config, log: Log, deletion: Deletion): void {
-    if (this.#hasSeenDeletion) return
-    this.#hasSeenDeletion = true
-    void this.#exitAfterSignals(config, log, deletion)
+  /** Exits soon, because files of a database were deleted. The database must await the result, which never settles. */
+  onDeletion(config: Config, log: Log, deletion: Deletion): Promise<never> {
+    this.#pendingExit ??= this.#exitAfterSignals(config, log, deletion)
+    return this.#pendingExit
   }
 
   /**
