@@ -397,7 +397,9 @@ start_node() {
 # The response of another program would be taken for that of node N. The node itself reports a conflict on its other ports.
 need_http_port() {
   local port=$((http_base + $1))
-  [[ -z $(http_status "$port" /healthz) ]] || fail "port $port is in use by another program. $(conflict_advice)"
+  [[ -n $(http_status "$port" /healthz) ]] || return 0
+  ! is_in_use "$1" || fail "n$1 is already running, but this script did not start it or cannot see its process"
+  fail "port $port is in use by another program. $(conflict_advice)"
 }
 
 detached() {

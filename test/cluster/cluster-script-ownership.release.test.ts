@@ -150,6 +150,7 @@ t.test('if a node was started by hand, status shows it, and down and wipe fail',
   t.match((await status()).get('n1'), { role: 'leader' })
   for (const verb of ['down', 'wipe'])
     t.match(await run(verb), { code: 1, out: /^$/, err: /n1 is still running/ }, verb)
+  t.match(await run('up'), { code: 1, err: /n1 is already running/ })
   t.ok(isAlive(node.pid ?? -1))
   t.ok(existsSync(join(folder, 'n1/log')))
 })
