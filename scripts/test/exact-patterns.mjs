@@ -26,7 +26,7 @@ function differs(value, pattern, isNested) {
   if (typeof value !== 'object' || value === null || typeof pattern !== 'object' || pattern === null) return false
   if (pattern instanceof RegExp) return false
   if (pattern instanceof URL) return !(value instanceof URL) || value.href !== pattern.href
-  if (types.isDate(pattern)) return !types.isDate(value)
+  if (types.isDate(pattern)) return !types.isDate(value) || !Object.is(value.getTime(), pattern.getTime())
   if (isBinary(value) && isBinary(pattern)) return !bytesOf(value).equals(bytesOf(pattern))
   if (Buffer.isBuffer(value)) return !isDeepStrictEqual([...value], pattern)
   if (isBinary(pattern)) return !Array.isArray(value) || value.length !== pattern.length

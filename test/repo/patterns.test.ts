@@ -62,6 +62,7 @@ t.test('binary data, URLs and dates match no different value', async (t) => {
     [new URL('http://a.invalid/one'), new URL('http://a.invalid/two')],
     [{}, new URL('http://a.invalid')],
     [{}, new Date(0)],
+    [new Date(1), new Date(0)],
   ]) {
     for (const assertion of ['same', 'strictSame', 'match', 'has'] as const) {
       const title = inspect({ assertion, value, pattern })
