@@ -45,6 +45,7 @@ for (const { of, code, strike } of shortages) {
     async (t) => {
       const { script, a, b, c } = fixture()
       const grant = script.hold(b, { ttlMs: 600_000 })
+      const grantAtLeader = script.hold(a, { lock: asLockName('other'), ttlMs: 600_000 })
       for (const machine of [c, b, a]) {
         strike(machine)
         script.advance(15_000)
@@ -52,6 +53,7 @@ for (const { of, code, strike } of shortages) {
       t.equal(script.leader.id, a.id)
       t.equal(tryAt(script, b), code)
       t.equal(script.release(b, grant).kind, 'outcome')
+      t.equal(script.release(a, grantAtLeader).kind, 'outcome')
       b.endShortage()
       script.advance(2000)
       t.equal(tryAt(script, b), 'granted')
