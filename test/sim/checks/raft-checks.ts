@@ -130,7 +130,8 @@ export class RaftChecks {
     if (role.kind === 'leader' && (seen.role !== 'leader' || seen.term !== currentTerm)) {
       invariants.checkOneLeader(this.leaders, machine.id, currentTerm)
       const last = this.#committed.at(-1)
-      if (last !== undefined && last.term <= currentTerm) invariants.checkLeaderHas(leaderOf(machine, raft), last)
+      if (last !== undefined && this.isCommittedBy(currentTerm, last.index))
+        invariants.checkLeaderHas(leaderOf(machine, raft), last)
     }
     seen.role = role.kind
     seen.term = currentTerm
