@@ -125,7 +125,11 @@ const makers: Makers = {
   nodeLost: ({ state, random }) => {
     const node = random.pick(nodes)
     const { epoch = 1, number = 0 } = state.epochs.get(node) ?? {}
-    return { node, epoch: asProcessEpoch(epoch - random.pick([0, 0, 1])), number: number - random.whole(0, 2) }
+    return {
+      node,
+      epoch: asProcessEpoch(epoch - random.pick([0, 0, 1])),
+      number: Math.max(0, number - random.whole(0, 2)),
+    }
   },
   nodeCapacity: (context) => ({ memoryBytes: memoryLimit(context), shortage: null }),
 }
