@@ -66,3 +66,22 @@ t.test('a failure does not kill a mutant that the test never reached', async (t)
     ['g'],
   )
 })
+
+t.test('a hang kills a mutant only if it happens again', async (t) => {
+  const [mutant] = sample
+  for (const { hangs, expected } of [
+    { hangs: 1, expected: [] },
+    { hangs: 2, expected: ['a'] },
+  ]) {
+    let hangsLeft = hangs
+    const run = async (_test: TestSelection, active: readonly RandomMutant[]): Promise<SwitchedResult> => {
+      const kind = active.length > 0 && hangsLeft-- > 0 ? 'hung' : 'passed'
+      return { kind, title: null, silenceMs: 0, reached: sample }
+    }
+    const killed: string[] = []
+    const runner = { run, baselineOf: (test: TestSelection) => run(test, []) }
+    const measurement = new Measurement(sample, runner, (kill) => killed.push(kill.mutant.id))
+    if (mutant !== undefined) await measurement.tryAlone(mutant, [file])
+    t.same(killed, expected, `${hangs} in a row`)
+  }
+})

@@ -74,6 +74,8 @@ export class Measurement {
     const involved = reached.filter((mutant) => suspects.includes(mutant))
     if (kind === 'passed' || involved.length === 0) return false
     if (suspects.length === 1) {
+      // A stall of the machine looks like a hang, so that has to happen twice.
+      if (kind === 'hung' && (await this.#run(test, suspects)).kind === 'passed') return false
       // Another job may have killed the mutant meanwhile.
       if (this.alive.delete(first)) this.#onKill({ mutant: first, file: test.file, title, hasHung: kind === 'hung' })
       return true
