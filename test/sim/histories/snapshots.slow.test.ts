@@ -268,3 +268,23 @@ t.test('a crash between any two I/O calls of a snapshot install leaves a usable 
 })
 
 const otherCluster = asClusterId('f'.repeat(32))
+
+t.test(
+  'if the response to its offer is lost, the leader keeps granting, and offers the snapshot again after 15 s',
+  async (t) => {
+    const { script, a, b } = fixture({ compaction: eagerCompaction })
+    keepDown({ script, from: a }, b)
+    let lostAt = Infinity
+    script.world.network.alter = (_from, _to, bytes) => {
+      if (lostAt < Infinity || decodeFrame(bytes).kind !== 'snapshotReply') return [bytes]
+      lostAt = script.now
+      return []
+    }
+    b.start()
+    script.until(() => lostAt < Infinity, 'the response is lost')
+    const grant = script.hold(a, { ttlMs: 600_000 })
+    script.until(() => script.isSettled, 'the follower catches up')
+    t.equal(Math.round((script.now - lostAt) / 1000), 15)
+    t.equal(script.read(b), grant.token)
+  },
+)
