@@ -3,17 +3,24 @@
 import t from 'tap'
 import { asIndex, asLockName, asNodeId, asRequestId, asSequence, asSessionId, asToken } from '../../../src/base/ids.ts'
 import type { FinalResult } from '../../../src/node/commands/submission.ts'
-import { electionBoundMs, expiryBoundMs, properties, recoveryBoundMs, violationsIn } from './checker.ts'
+import {
+  electionBoundMs,
+  expiryBoundMs,
+  properties,
+  recoveryBoundMs,
+  snapshotRetryMs,
+  violationsIn,
+} from './checker.ts'
 import { holdsOf } from './history.ts'
 import type { Call, History, Partition, Probe, Read, Request } from './history.ts'
-import { waitMaxMs } from './schedule.ts'
+import { shortPollMs, waitMaxMs } from './schedule.ts'
 
 type When = readonly [sentAt: number, repliedAt: number]
 
 const n1 = asNodeId('n1')
 const n2 = asNodeId('n2')
 const n3 = asNodeId('n3')
-const waitMs = waitMaxMs
+const times = { waitMs: waitMaxMs, pollMs: shortPollMs }
 const session = asSessionId('s-1')
 
 function call(client: string, request: Request, [sentAt, repliedAt]: When, result: FinalResult | null): Call {
@@ -30,7 +37,7 @@ interface GrantOptions {
 
 function granted(client: string, token: number, when: When, validForMs: number, options: GrantOptions = {}): Call {
   const { lock = 'a', requestId = `${client}-${token}`, sequence = token, session = null } = options
-  return call(client, { kind: 'acquire', lock, requestId, session, waitMs }, when, {
+  return call(client, { kind: 'acquire', lock, requestId, session, ...times }, when, {
     kind: 'granted',
     lock: asLockName(lock),
     token: asToken(token),
@@ -45,7 +52,7 @@ function granted(client: string, token: number, when: When, validForMs: number, 
 
 function stillWaiting(client: string, sequence: number, when: When, lock = 'a'): Call {
   const requestId = asRequestId(`${client}-waiting`)
-  return call(client, { kind: 'acquire', lock, requestId, session: null, waitMs }, when, {
+  return call(client, { kind: 'acquire', lock, requestId, session: null, ...times }, when, {
     kind: 'stillWaiting',
     lock: asLockName(lock),
     session: null,
@@ -57,7 +64,7 @@ function stillWaiting(client: string, sequence: number, when: When, lock = 'a'):
 }
 
 function unanswered(client: string, sentAt: number, requestId: string): Call {
-  return call(client, { kind: 'acquire', lock: 'a', requestId, session: null, waitMs }, [sentAt, Infinity], null)
+  return call(client, { kind: 'acquire', lock: 'a', requestId, session: null, ...times }, [sentAt, Infinity], null)
 }
 
 function released(client: string, token: number, when: When): Call {
@@ -97,6 +104,7 @@ function violated(events: readonly (Call | Read)[], rest: Partial<History> = {})
     partitions: [],
     probes: [],
     silences: [],
+    hasSentSnapshot: false,
     healedAt: Infinity,
     now: 1000,
     ...rest,
@@ -233,6 +241,9 @@ for (const [of, boundMs] of [
     const deadline = 100 + boundMs
     t.same(violated([], { probes, now: deadline }), [of])
     t.same(violated([], { probes, now: deadline - 1 }), [], 'it still has time')
+    const afterSnapshot = { probes, hasSentSnapshot: true }
+    t.same(violated([], { ...afterSnapshot, now: deadline + snapshotRetryMs - 1 }), [], 'its node may await a snapshot')
+    t.same(violated([], { ...afterSnapshot, now: deadline + snapshotRetryMs }), [of])
     t.same(violated([granted('x', 1, [100, 110], 50)], { probes, now: deadline }), [of], 'another client got it')
     t.same(violated([granted('probe', 1, [100, deadline], 50)], { probes, now: deadline }), [of], 'it came too late')
     t.same(violated([granted('probe', 1, [100, deadline - 1], 50)], { probes, now: deadline }), [])

@@ -2,7 +2,7 @@
 // exact conditions. The simulator's internal checks run as well, and usually notice a bug before a client can.
 import { grantsOf, hasSucceeded, holdsOf, includes, resultOf, showsLease, showsSessionEnd } from './history.ts'
 import type { Call, Grant, History, Hold, Probe, Read } from './history.ts'
-import { pollMs, ttlMs, waitMaxMs } from './schedule.ts'
+import { shortPollMs, ttlMs, waitMaxMs } from './schedule.ts'
 import { timeInWords } from './words.ts'
 
 /** How long a majority may take to reconnect and to elect a leader. It leaves room for several split votes. */
@@ -11,8 +11,15 @@ export const electionBoundMs = 10_000
 export const expiryBoundMs = ttlMs + 1000
 /** After the election, abandoned requests time out, and the last grant to one of them expires. */
 export const recoveryBoundMs = electionBoundMs + waitMaxMs + expiryBoundMs
+/** If the response to its offer of a snapshot is lost, the leader repeats the offer only after this time. */
+export const snapshotRetryMs = 15_000
 /** A waiter without a call stays queued for at least 2 s, which covers a poll and two delays of this length. */
 const promptMs = 200
+
+/** The time bound for a history in which a node may have had to wait for a snapshot. */
+export function boundFor({ hasSentSnapshot }: History, usualMs: number): number {
+  return hasSentSnapshot ? usualMs + snapshotRetryMs : usualMs
+}
 
 /** A history, with what follows from it. */
 interface Evidence extends History {
@@ -191,10 +198,10 @@ function* earlierSequences({ calls, grants }: Evidence): Iterable<string> {
 
 /** A waiter that polls again at once keeps its sequence number. Slow calls prove nothing, because it may have timed out. */
 function* lostPositions({ calls }: Evidence): Iterable<string> {
-  const isPrompt = ({ tracked }: Call) => tracked.repliedAt - tracked.sentAt < pollMs + promptMs
+  const isPrompt = ({ tracked }: Call) => tracked.repliedAt - tracked.sentAt < shortPollMs + promptMs
   const polls = calls
     .filter((call) => call.kind === 'acquire')
-    .filter((call) => call.waitMs === waitMaxMs && isPrompt(call))
+    .filter((call) => call.pollMs < call.waitMs && isPrompt(call))
   for (const [earlier, later] of pairsOf(polls)) {
     const gapMs = later.tracked.sentAt - earlier.tracked.repliedAt
     if (earlier.requestId !== later.requestId || gapMs < 0 || gapMs > promptMs) continue
@@ -237,13 +244,13 @@ function* minorityLeases({ partitions, calls, reads }: Evidence): Iterable<strin
 }
 
 function stalledMajorities(evidence: Evidence): Iterable<string> {
-  return failedProbes(evidence, 'majority', electionBoundMs)
+  return failedProbes(evidence, 'majority', boundFor(evidence, electionBoundMs))
 }
 
 // ---- recovery
 
 function blockedLocks(evidence: Evidence): Iterable<string> {
-  return failedProbes(evidence, 'recovery', recoveryBoundMs)
+  return failedProbes(evidence, 'recovery', boundFor(evidence, recoveryBoundMs))
 }
 
 function* failedProbes({ probes, grants, now }: Evidence, of: Probe['of'], boundMs: number): Iterable<string> {
@@ -254,8 +261,9 @@ function* failedProbes({ probes, grants, now }: Evidence, of: Probe['of'], bound
   }
 }
 
-function* unansweredCalls({ calls, reads, healedAt, now }: Evidence): Iterable<string> {
-  if (now < healedAt + recoveryBoundMs) return
+function* unansweredCalls(evidence: Evidence): Iterable<string> {
+  const { calls, reads, healedAt, now } = evidence
+  if (now < healedAt + boundFor(evidence, recoveryBoundMs)) return
   for (const { node, tracked } of [...calls.filter((call) => !call.isAbandoned), ...reads]) {
     if (tracked.sentAt <= healedAt && tracked.repliedAt === Infinity)
       yield `A call that was sent to ${node} at ${timeInWords(tracked.sentAt)} never got a response.`

@@ -5,7 +5,7 @@ import { resultOf, showsSessionEnd } from './history.ts'
 import type { Call, Request } from './history.ts'
 import { isPending } from './recorder.ts'
 import type { Recorder } from './recorder.ts'
-import { pollMs, ttlMs } from './schedule.ts'
+import { shortPollMs, ttlMs } from './schedule.ts'
 import type { ClientStep, Usage } from './schedule.ts'
 
 /** All clients renew at the multiples of this interval, so leases often expire together, as after a batched renewal. */
@@ -155,7 +155,7 @@ export class Client {
     const session = this.#endedSession
     if (session === null) return null
     this.#send({ kind: 'renewSession', session })
-    this.#send({ kind: 'acquire', lock, requestId: this.#nextRequestId(), session, waitMs: 0 })
+    this.#send({ kind: 'acquire', lock, requestId: this.#nextRequestId(), session, waitMs: 0, pollMs: 0 })
     return `renews its former session at ${this.#node}, and requests lock ${lock} in it`
   }
 
@@ -216,7 +216,9 @@ export class Client {
     if (this.#session?.id === null) return
     const { id: requestId, lock, usage } = request
     const session = this.#session?.id ?? null
-    request.attempts.push(this.#send({ kind: 'acquire', lock, requestId, session, waitMs: usage.waitMs }))
+    const { waitMs, polls } = usage
+    const pollMs = polls ? Math.min(shortPollMs, waitMs) : waitMs
+    request.attempts.push(this.#send({ kind: 'acquire', lock, requestId, session, waitMs, pollMs }))
   }
 
   #release(request: LockRequest): void {
@@ -290,6 +292,6 @@ function isOfRequest(call: Call, request: LockRequest): boolean {
   return call.kind === 'renewGrant' ? call.token === grantOf(request)?.token : request.attempts.includes(call)
 }
 
-function isOverdue({ kind, tracked }: Call, now: number): boolean {
-  return now >= tracked.sentAt + timeoutMs + (kind === 'acquire' ? pollMs : 0)
+function isOverdue(call: Call, now: number): boolean {
+  return now >= call.tracked.sentAt + timeoutMs + (call.kind === 'acquire' ? call.pollMs : 0)
 }

@@ -4,7 +4,7 @@ import { assert } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { precondition } from '../../support/harness-error.ts'
 import type { Machine } from '../machines/machine.ts'
-import { electionBoundMs, expiryBoundMs, recoveryBoundMs } from './checker.ts'
+import { boundFor, electionBoundMs, expiryBoundMs, recoveryBoundMs } from './checker.ts'
 import { Client } from './client.ts'
 import { hasSucceeded } from './history.ts'
 import type { History, Period, Probe } from './history.ts'
@@ -32,6 +32,7 @@ export class Cluster {
   readonly #probes: Probe[] = []
   readonly #silences: Period[] = []
   #areClientsSilent = false
+  #hasSentSnapshot = false
   #healedAt = Infinity
   /** Called after every tick. */
   onTick: () => void = () => {}
@@ -40,6 +41,9 @@ export class Cluster {
     this.recorder = new Recorder(schedule)
     this.network = new Network(this.recorder)
     this.recorder.script.world.onNewLeader = ({ id }) => this.elections.push({ node: id, at: this.recorder.now })
+    this.recorder.script.world.onReport = ({ message }) => {
+      if (message.startsWith('sending a snapshot')) this.#hasSentSnapshot = true
+    }
     for (const [position, name] of clientNames.entries()) {
       const options = { usesSessions: schedule.withSession.includes(name), node: this.select(position) }
       this.#clients.set(name, new Client(name, this.recorder, options))
@@ -59,6 +63,7 @@ export class Cluster {
       partitions: this.network.partitions,
       probes: this.#probes,
       silences: this.#silences,
+      hasSentSnapshot: this.#hasSentSnapshot,
       healedAt: this.#healedAt,
     }
   }
@@ -112,7 +117,7 @@ export class Cluster {
   /** Lets time pass until a new client has got an unused lock at each of these nodes. Returns whether all have. */
   probe(nodes: readonly NodeId[]): boolean {
     const probes = nodes.map((node) => this.#startProbe('majority', node, `unused${this.#probes.length + 1}`))
-    return this.pass(electionBoundMs + defaultTickMs, () => probes.every(({ hasHeldLock }) => hasHeldLock))
+    return this.#awaitWithin(electionBoundMs, () => probes.every(({ hasHeldLock }) => hasHeldLock))
   }
 
   /** Silences the clients, and reads their locks before and after the time in which their leases must expire. */
@@ -135,8 +140,8 @@ export class Cluster {
     tell('All faults end. The clients stop renewing, and release each lock that they have or get.')
     this.#endFaults()
     for (const client of this.#clients.values()) client.finish()
-    const hasConverged = this.pass(electionBoundMs, () => this.#hasConverged())
-    assert(hasConverged, `L3: ${electionBoundMs / 1000} s after the healing, not all nodes follow one leader`)
+    const hasConverged = this.#awaitWithin(electionBoundMs, () => this.#hasConverged())
+    assert(hasConverged, 'L3: the healed nodes did not follow one leader and catch up in time')
     tell('Every lock is read at every node. New clients then request the locks, and the reads are repeated.')
     const { calls, reads, nodes } = this.recorder
     this.#assertReadable()
@@ -146,7 +151,13 @@ export class Cluster {
       [...this.#clients.values()].every(({ isIdle }) => isIdle) &&
       !calls.some(isPending) &&
       reads.every(({ tracked }) => tracked.token !== 'waiting')
-    if (this.pass(recoveryBoundMs + defaultTickMs, isQuiet)) this.#assertReadable()
+    if (this.#awaitWithin(recoveryBoundMs, isQuiet)) this.#assertReadable()
+  }
+
+  /** Lets time pass until `isDone` returns true, or until the bound for this history has passed. */
+  #awaitWithin(usualMs: number, isDone: () => boolean): boolean {
+    if (this.pass(usualMs + defaultTickMs, isDone)) return true
+    return this.pass(boundFor(this.history, usualMs) - usualMs, isDone)
   }
 
   #isRunning(node: NodeId): boolean {
@@ -198,6 +209,6 @@ export class Cluster {
   #continueProbe({ client: name, node, lock }: Probe): void {
     const client = this.client(name)
     client.act()
-    if (client.isIdle && !client.hasHeldLock) client.acquire(lock, node, { waitMs: waitMaxMs, holdMs: 0 })
+    if (client.isIdle && !client.hasHeldLock) client.acquire(lock, node, { waitMs: waitMaxMs, polls: true, holdMs: 0 })
   }
 }

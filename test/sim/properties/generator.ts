@@ -36,6 +36,7 @@ const acquire: fc.Arbitrary<Step> = fc.record({
   lock,
   at: node,
   waitMs: weighted([6, fc.constant(waitMaxMs)], [1, fc.constant(700)], [1, fc.constant(0)]),
+  polls: fc.constantFrom(true, true, false),
   holdMs: fc.constantFrom(null, null, 0, 200, 200, 1000),
 })
 
@@ -182,14 +183,31 @@ const interlude = concat(
   weighted<Step[]>([3, fc.constant([{ kind: 'restart' }])], [1, fc.constant([])]),
 )
 
+/** All clients queue for one lock at one node and then fall silent, as if their host failed. Their leases end together (H6). */
+const abandonedQueue = concat(
+  fc
+    .tuple(
+      fc.constantFrom(...lockNames),
+      node,
+      fc.boolean(),
+      fc.shuffledSubarray([...clientNames], { minLength: clientNames.length }),
+    )
+    .map(([lock, at, polls, clients]) =>
+      clients.map((client) => ({ kind: 'acquire', client, lock, at, waitMs: waitMaxMs, polls, holdMs: null })),
+    ),
+  pause(100, 600),
+  listOf(silence, 1, 1),
+)
+
 /** An episode, and the independent steps that follow it. */
-const round = concat(episode, weighted([1, fc.constant([])], [1, interlude]))
+const round = concat(episode, weighted([4, fc.constant([])], [4, interlude], [1, abandonedQueue]))
 
 const drawnSchedules: fc.Arbitrary<Schedule> = fc.record({
   members: weighted([3, fc.constant(3)], [2, fc.constant(5)]),
   seed: fc.nat(9999),
-  conditions: fc.subarray(Object.keys(conditions) as Condition[], { maxLength: 3 }),
-  withSession: fc.subarray([...clientNames]),
+  conditions: fc.subarray(Object.keys(conditions) as Condition[], { maxLength: 4 }),
+  // Leases end in the same log entry mostly if they are sessions, which renew together and have several requests.
+  withSession: fc.oneof(fc.constant(clientNames), fc.subarray([...clientNames])),
   steps: listOf(round, 2, 3).map((rounds) => rounds.flat().filter((step) => step.kind !== 'pass' || step.ms > 0)),
 })
 

@@ -1,5 +1,5 @@
 // The history of a schedule, as an outside observer sees it: the clients' calls, their responses and times, and when the
-// network was partitioned. It has no logs and no state of any node.
+// network was partitioned. It has no state of any node.
 //
 // A client relies on a lock from a response that grants or renews it, until the guaranteed time has passed or it gives the
 // lock up. This file derives those periods, and checker.ts judges them.
@@ -18,6 +18,7 @@ export type Request =
       readonly requestId: string
       readonly session: SessionId | null
       readonly waitMs: number
+      readonly pollMs: number
     }
   | { readonly kind: 'renewGrant' | 'release'; readonly lock: string; readonly token: Token }
   | { readonly kind: 'openSession' }
@@ -65,6 +66,8 @@ export interface History {
   readonly probes: readonly Probe[]
   /** The periods in which a quorum had one leader, and no client sent anything but reads. */
   readonly silences: readonly Period[]
+  /** Whether a leader has logged that it sends a snapshot, which can delay a node's recovery. */
+  readonly hasSentSnapshot: boolean
   /** When the last fault ended; Infinity until then. */
   readonly healedAt: number
   /** The history is complete up to this time. */

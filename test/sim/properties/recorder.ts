@@ -8,7 +8,7 @@ import type { Scenario } from '../scenario/parameters.ts'
 import { Script } from '../world/script.ts'
 import type { TrackedCall } from '../world/script.ts'
 import type { Call, Read, Request } from './history.ts'
-import { conditions, pollMs, ttlMs } from './schedule.ts'
+import { conditions, ttlMs } from './schedule.ts'
 import type { Schedule } from './schedule.ts'
 
 export class Recorder {
@@ -120,12 +120,12 @@ export class Recorder {
     })
     switch (request.kind) {
       case 'acquire': {
-        const { session, waitMs } = request
+        const { session, waitMs, pollMs } = request
         const fields = {
           lock: asLockName(request.lock),
           requestId: asRequestId(request.requestId),
           waitMs,
-          pollMs: Math.min(pollMs, waitMs),
+          pollMs,
           ...(session === null ? { ttlMs } : { session }),
         }
         return { tracked: script.acquire(machine, fields), expression: `script.acquire(${node}, ${sourceOf(fields)})` }

@@ -11,7 +11,7 @@ import { waitMaxMs } from './schedule.ts'
 import type { Schedule } from './schedule.ts'
 
 t.test('a holder that is confined to the minority loses its locks to a client of the majority', async (t) => {
-  const usage = { waitMs: waitMaxMs, holdMs: null }
+  const usage = { waitMs: waitMaxMs, polls: true, holdMs: null }
   const schedule: Schedule = {
     members: 5,
     seed: 1,

@@ -13,8 +13,8 @@ export type Lock = (typeof lockNames)[number]
 export const ttlMs = 2000
 /** The longest `waitMs` of a request. */
 export const waitMaxMs = 8000
-/** An attempt gets a response after this time, and its request stays queued. */
-export const pollMs = 1500
+/** The `pollMs` of a client that polls. Its attempt gets a response after this time, and its request stays queued. */
+export const shortPollMs = 1500
 
 /** Selects a node by its index, modulo the number of candidates, or by its role. */
 export type NodeSelector = number | 'leader' | 'formerLeader'
@@ -61,6 +61,8 @@ export type MachineStep =
 /** How a client uses a lock. If `holdMs` is null, it keeps the lock until a step releases it. */
 export interface Usage {
   readonly waitMs: number
+  /** If false, one call lasts for the whole wait, which can be longer than the TTL of its session. */
+  readonly polls: boolean
   readonly holdMs: number | null
 }
 

@@ -87,6 +87,7 @@ function withSimplerSteps(schedule: Schedule): Schedule[] {
 
 function simplerThan(step: Step): Step[] {
   if (step.kind === 'acquire' && step.holdMs !== null) return [{ ...step, holdMs: null }]
+  if (step.kind === 'acquire' && !step.polls) return [{ ...step, polls: true }]
   if (step.kind !== 'partition') return []
   if (step.confined === 'holdersApart') return [{ ...step, confined: {} }]
   const entries = Object.entries(step.confined)

@@ -179,12 +179,13 @@ export class StepRunner {
     })
   }
 
-  #acquire({ client: name, lock, at, waitMs, holdMs }: AcquireStep): void {
+  #acquire({ client: name, lock, at, waitMs, polls, holdMs }: AcquireStep): void {
     const client = this.#cluster.client(name)
     const node = this.#cluster.select(at, client.reachable)
-    const { isDuplicate, attempts } = client.acquire(lock, node, { waitMs, holdMs })
+    const { isDuplicate, attempts } = client.acquire(lock, node, { waitMs, polls, holdMs })
     if (isDuplicate) return this.#tell(() => `Client ${name} sends its request for lock ${lock} again, to ${node}.`)
-    const waiting = waitMs === waitMaxMs ? '' : ` with a wait of ${waitMs} ms`
+    const polling = polls ? '' : ' without polling'
+    const waiting = waitMs === waitMaxMs ? polling : ` with a wait of ${waitMs} ms`
     const holding = holdMs === null ? '' : `, to hold it for ${holdMs} ms`
     this.#tell(() => `Client ${name} requests lock ${lock} at ${node}${waiting}${holding}.${outcomeInWords(attempts)}`)
   }
