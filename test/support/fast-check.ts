@@ -6,7 +6,10 @@ export const propertySeed = Number(process.env['PROPERTY_SEED'] || 1)
 if (!Number.isInteger(propertySeed)) throw new Error('PROPERTY_SEED must be an integer')
 
 fc.configureGlobal({ seed: propertySeed })
-fc.installGlobalPlugin(limitShrinking(20_000, performance.now.bind(performance)))
+/** How long a failing property may shrink. A property with slow runs can raise it. */
+export const shrinking = { limitMs: 20_000 }
+const realNow = performance.now.bind(performance)
+fc.installGlobalPlugin((...args) => limitShrinking(shrinking.limitMs, realNow)(...args))
 
 /** The seeds for a property whose test also asserts that the values reach certain cases, as those of `proven` do. */
 export function seedsWith(proven: number): ReadonlySet<number> {

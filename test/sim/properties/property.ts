@@ -2,7 +2,7 @@
 // pauses, the properties of checker.ts and the simulator's internal checks hold. This file runs it and prints the result.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Test } from 'tap'
-import { fc } from '../../support/fast-check.ts'
+import { fc, shrinking } from '../../support/fast-check.ts'
 import { shortenWarmUp } from '../engine/compiler.ts'
 import { properties } from './checker.ts'
 import { Coverage } from './coverage.ts'
@@ -17,6 +17,8 @@ export const defaultRuns = 120
 const missedMutantAdvice =
   'These schedules did not find the planted bug. They run the nodes without HTTP, client libraries or membership changes. ' +
   'For a bug within that scope, try --minutes.'
+/** Shrinking usually takes about ten seconds. The limit leaves room for a busy machine. */
+const shrinkingLimitMs = 120_000
 const progressIntervalMs = 5000
 
 export interface Search {
@@ -36,6 +38,7 @@ export async function checkPartitions(root: Test, search: Search): Promise<void>
   shortenWarmUp()
   // The search has its own limits, and so has shrinking.
   root.setTimeout(0)
+  shrinking.limitMs = shrinkingLimitMs
   const title = `Network partitions of a simulated cluster, with seed ${search.seed}`
   await root.test(title, { timeout: 0, diagnostic: false }, (t) => checkSchedules(t, search))
 }
