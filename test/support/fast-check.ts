@@ -9,7 +9,7 @@ fc.configureGlobal({ seed: propertySeed })
 /** How long a failing property may shrink. A property with slow runs can raise it. */
 export const shrinking = { limitMs: 20_000 }
 const realNow = performance.now.bind(performance)
-fc.installGlobalPlugin((...args) => limitShrinking(shrinking.limitMs, realNow)(...args))
+fc.installGlobalPlugin((...args: Parameters<fc.Plugin<unknown>>) => limitShrinking(shrinking.limitMs, realNow)(...args))
 
 /** The seeds for a property whose test also asserts that the values reach certain cases, as those of `proven` do. */
 export function seedsWith(proven: number): ReadonlySet<number> {
