@@ -28,7 +28,7 @@ from ._inspection import Holder, LockInfo, Waiter
 from ._options import HoldOptions, LockOptions, PartitionOptions, RunOptions, ScheduleOptions
 from ._uninterrupted import uninterrupted
 
-__version__ = "1.2.0"
+__version__ = "1.3.0"
 
 __all__ = [
     "AccessDenied",
