@@ -204,7 +204,8 @@ t.test('a request that is forbidden is retried if the key file has a newer key',
 t.test('a file need not be read again if a read has begun since the given time', async (t) => {
   const keyFile = join(t.testdir({ key }), 'key')
   const credentials = new Credentials(resolveCredentials({ endpoints, keyFile }, {}))
-  const sinceMs = monotonicMs()
+  // `reload` reads the clock twice. If the process stalls in between for longer than this margin, it rereads the file.
+  const sinceMs = monotonicMs() - 60_000
   await reload(credentials)
   writeFileSync(keyFile, 'hf_next')
   const confirmed = credentials.reload(sinceMs)
