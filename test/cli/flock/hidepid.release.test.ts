@@ -15,8 +15,12 @@ t.jobs = 4
 
 const withHidepid = `unshare --mount --propagation private sh -c 'mount -t proc -o hidepid=2,gid=65534 proc /proc && exec "$@"' - \\
   setpriv --bounding-set -sys_ptrace --inh-caps -sys_ptrace`
-/** It writes its pid when it is already hidden. */
-const hidden = `exec setpriv --reuid 65534 sh -c 'echo $$; exec sleep 120' >pid`
+/** It writes its pid when it is already hidden, and reports SIGWINCH. */
+const hidden = `exec setpriv --reuid 65534 perl -e '
+  $| = 1;
+  $SIG{WINCH} = sub { print STDERR "got WINCH\\n" };
+  print "$$\\n";
+  sleep 1 for 1..120' >pid`
 
 function startScript(t: Test, hasTerminal: boolean, command: string, flags = ''): Script {
   // The script outlives `run`, because the end of its terminal would also end the command.
@@ -31,6 +35,15 @@ async function hiddenPidOf(t: Test, script: Script): Promise<number> {
   return pid
 }
 
+/**
+ * A command can start before `run` has told its watchdog, and a hidden child before `run` has listed /proc. When `run`
+ * forwards a signal, it has done both.
+ */
+async function seenByRun(script: Script): Promise<void> {
+  process.kill(await script.pidIn('a.pid'), 'SIGWINCH')
+  await script.printed('got WINCH')
+}
+
 for (const hasTerminal of [false, true]) {
   const where = hasTerminal ? 'at a terminal' : 'without a terminal'
 
@@ -42,6 +55,7 @@ for (const hasTerminal of [false, true]) {
       t.test(`${where}, ${what} ends if run gets ${signal}`, { skip, buffered: true }, async (t) => {
         const script = startScript(t, hasTerminal, command)
         const pid = await hiddenPidOf(t, script)
+        if (signal === 'SIGKILL') await seenByRun(script)
         process.kill(await script.pidIn('a.pid'), signal)
         await t.resolves(deathOf([pid]))
       })
@@ -49,6 +63,7 @@ for (const hasTerminal of [false, true]) {
     t.test(`${where}, ${what} ends if the lock is broken`, { skip, buffered: true }, async (t) => {
       const script = startScript(t, hasTerminal, command)
       const pid = await hiddenPidOf(t, script)
+      await seenByRun(script)
       await callCluster(lockUrl(url, script.lockName('a'), 'break'), { body: {} })
       await script.printed('code 114')
       t.notOk(isAlive(pid))
