@@ -27,7 +27,7 @@ export function groupOfMemberLock(lock: string, session: string): string | null 
  * - `active`: it takes an even share.
  * - `standby`: its work hangs or keeps failing, so it takes only partitions for which no active member has room.
  */
-export const memberStatuses = ['joining', 'probation', 'active', 'standby'] as const
+const memberStatuses = ['joining', 'probation', 'active', 'standby'] as const
 export type MemberStatus = (typeof memberStatuses)[number]
 
 /** The states in which nodes show workers and partitions. src/api/partitions.ts explains them. */

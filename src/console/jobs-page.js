@@ -11,7 +11,7 @@ import { table } from './table.js'
 /** @import { Caller, Jobs, JobSummary, Run } from './responses.d.ts' */
 
 /** The API cannot filter jobs by state, so the console searches this many for each page of failed jobs. */
-export const jobsSearchedMax = 1000
+const jobsSearchedMax = 1000
 const failuresPerPage = 100
 const views = { All: { only: null }, Failed: { only: 'failed' } }
 
