@@ -104,7 +104,7 @@ function violated(events: readonly (Call | Read)[], rest: Partial<History> = {})
     partitions: [],
     probes: [],
     silences: [],
-    hasSentSnapshot: false,
+    hasStalledSnapshot: false,
     healedAt: Infinity,
     now: 1000,
     ...rest,
@@ -241,7 +241,7 @@ for (const [of, boundMs] of [
     const deadline = 100 + boundMs
     t.same(violated([], { probes, now: deadline }), [of])
     t.same(violated([], { probes, now: deadline - 1 }), [], 'it still has time')
-    const afterSnapshot = { probes, hasSentSnapshot: true }
+    const afterSnapshot = { probes, hasStalledSnapshot: true }
     t.same(violated([], { ...afterSnapshot, now: deadline + snapshotRetryMs - 1 }), [], 'its node may await a snapshot')
     t.same(violated([], { ...afterSnapshot, now: deadline + snapshotRetryMs }), [of])
     t.same(violated([granted('x', 1, [100, 110], 50)], { probes, now: deadline }), [of], 'another client got it')

@@ -16,9 +16,9 @@ export const snapshotRetryMs = 15_000
 /** A waiter without a call stays queued for at least 2 s, which covers a poll and two delays of this length. */
 const promptMs = 200
 
-/** The time bound for a history in which a node may have had to wait for a snapshot. */
-export function boundFor({ hasSentSnapshot }: History, usualMs: number): number {
-  return hasSentSnapshot ? usualMs + snapshotRetryMs : usualMs
+/** The time bound for a history in which a node may have had to wait for a second offer of a snapshot. */
+export function boundFor({ hasStalledSnapshot }: History, usualMs: number): number {
+  return hasStalledSnapshot ? usualMs + snapshotRetryMs : usualMs
 }
 
 /** A history, with what follows from it. */

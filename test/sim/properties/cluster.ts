@@ -16,6 +16,8 @@ import type { NodeSelector, Schedule } from './schedule.ts'
 const defaultTickMs = 10
 /** How long the healed and settled cluster may take for a read. */
 const readBoundMs = 2500
+/** The small snapshots of a schedule take a few round trips, so a transfer that lasts this long has stalled. */
+const stalledTransferMs = 1000
 
 export interface Election {
   /** The winner. */
@@ -32,7 +34,9 @@ export class Cluster {
   readonly #probes: Probe[] = []
   readonly #silences: Period[] = []
   #areClientsSilent = false
-  #hasSentSnapshot = false
+  /** The last time at which no node was sending a snapshot. */
+  #noTransferAt = 0
+  #hasStalledSnapshot = false
   #healedAt = Infinity
   /** Called after every tick. */
   onTick: () => void = () => {}
@@ -41,9 +45,6 @@ export class Cluster {
     this.recorder = new Recorder(schedule)
     this.network = new Network(this.recorder)
     this.recorder.script.world.onNewLeader = ({ id }) => this.elections.push({ node: id, at: this.recorder.now })
-    this.recorder.script.world.onReport = ({ message }) => {
-      if (message.startsWith('sending a snapshot')) this.#hasSentSnapshot = true
-    }
     for (const [position, name] of clientNames.entries()) {
       const options = { usesSessions: schedule.withSession.includes(name), node: this.select(position) }
       this.#clients.set(name, new Client(name, this.recorder, options))
@@ -63,7 +64,7 @@ export class Cluster {
       partitions: this.network.partitions,
       probes: this.#probes,
       silences: this.#silences,
-      hasSentSnapshot: this.#hasSentSnapshot,
+      hasStalledSnapshot: this.#hasStalledSnapshot,
       healedAt: this.#healedAt,
     }
   }
@@ -89,6 +90,7 @@ export class Cluster {
     for (let leftMs = ms; leftMs > 0 && !isDone(); leftMs -= tickMs) {
       this.recorder.advance(Math.min(tickMs, leftMs))
       this.network.flap()
+      this.#observeTransfers()
       if (!this.#areClientsSilent) for (const name of clientNames) this.client(name).act()
       for (const probe of this.#probes) this.#continueProbe(probe)
       this.onTick()
@@ -158,6 +160,14 @@ export class Cluster {
   #awaitWithin(usualMs: number, isDone: () => boolean): boolean {
     if (this.pass(usualMs + defaultTickMs, isDone)) return true
     return this.pass(boundFor(this.history, usualMs) - usualMs, isDone)
+  }
+
+  #observeTransfers(): void {
+    const { now, nodes } = this.recorder
+    const senders = this.machines.flatMap(({ node }) => node?.replica?.compaction.sender ?? [])
+    const isSending = senders.some((sender) => nodes.some((to) => sender.checkpointFor(to) !== null))
+    if (!isSending) this.#noTransferAt = now
+    if (now - this.#noTransferAt >= stalledTransferMs) this.#hasStalledSnapshot = true
   }
 
   #isRunning(node: NodeId): boolean {

@@ -1,5 +1,5 @@
 // The history of a schedule, as an outside observer sees it: the clients' calls, their responses and times, and when the
-// network was partitioned. It has no state of any node.
+// network was partitioned. Of the nodes' state, it has only `hasStalledSnapshot`.
 //
 // A client relies on a lock from a response that grants or renews it, until the guaranteed time has passed or it gives the
 // lock up. This file derives those periods, and checker.ts judges them.
@@ -66,8 +66,8 @@ export interface History {
   readonly probes: readonly Probe[]
   /** The periods in which a quorum had one leader, and no client sent anything but reads. */
   readonly silences: readonly Period[]
-  /** Whether a leader has logged that it sends a snapshot, which can delay a node's recovery. */
-  readonly hasSentSnapshot: boolean
+  /** Whether the transfer of a snapshot has stalled, which delays a node's recovery. */
+  readonly hasStalledSnapshot: boolean
   /** When the last fault ended; Infinity until then. */
   readonly healedAt: number
   /** The history is complete up to this time. */
