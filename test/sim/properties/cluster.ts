@@ -55,6 +55,10 @@ export class Cluster {
     return this.recorder.script.world.machines
   }
 
+  get areClientsSilent(): boolean {
+    return this.#areClientsSilent
+  }
+
   get history(): History {
     const { calls, reads, now } = this.recorder
     return {

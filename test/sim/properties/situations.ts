@@ -4,7 +4,7 @@ import { defaultRaftOptions } from '../../../src/raft/options.ts'
 import type { Cluster } from './cluster.ts'
 import { grantsOf, holdsOf, includes, resultOf, showsSessionEnd } from './history.ts'
 import type { Call, Hold, Partition } from './history.ts'
-import { ttlMs } from './schedule.ts'
+import { shortPollMs, ttlMs } from './schedule.ts'
 import type { Shape } from './schedule.ts'
 
 export const shapeLabels = {
@@ -28,6 +28,8 @@ export const situationLabels = {
   minorityAsked: 'The minority is asked for a lock',
   majorityProbed: 'The majority is asked for an unused lock',
   severalWaiters: 'Several waiters queue for one lock',
+  waitWithoutPolling: 'A client waits without polling',
+  abandonedQueue: 'The clients fall silent while several wait',
   severalLocks: 'A session holds several locks',
   sessionEndsWithLock: 'A session ends while it holds a lock',
   sessionReused: 'A session is used after its end',
@@ -71,6 +73,7 @@ export class SituationObserver {
       majorityProbed: probes.some(
         ({ of, startedAt }) => of === 'majority' && lasting.some((split) => includes(split, startedAt)),
       ),
+      waitWithoutPolling: calls.some((call) => call.kind === 'acquire' && call.pollMs > shortPollMs),
       severalLocks: holds.some((hold) => holds.some((other) => isHeldTogether(hold, other))),
       sessionReused: isEndedSessionUsed(calls),
       silence: silences.some((silence) =>
@@ -87,11 +90,13 @@ export class SituationObserver {
   }
 
   #observe(): void {
-    const { machines, network, recorder } = this.#cluster
+    const { machines, network, recorder, areClientsSilent } = this.#cluster
     if (network.isPartitioned && machines.some(({ isUp, process }) => !isUp || process?.isPaused === true))
       this.#observed.add('nodeFault')
-    for (const { queue } of recorder.script.world.lockChecks.state.locks.values())
-      if (queue.length > 1) this.#observed.add('severalWaiters')
+    const locks = [...recorder.script.world.lockChecks.state.locks.values()]
+    const hasSeveralWaiters = locks.some(({ queue }) => queue.length > 1)
+    if (hasSeveralWaiters) this.#observed.add('severalWaiters')
+    if (hasSeveralWaiters && areClientsSilent) this.#observed.add('abandonedQueue')
   }
 
   #areBothLeadersCalled(partition: Partition): boolean {
