@@ -232,16 +232,15 @@ is_node() {
   local pid=$1 n=$2 command opened
   command=$(command_of "$pid")
   [[ $command == *"/build/src/main.js --id n$n "*" --http 127.0.0.1:$((http_base + n)) "*" --data "* ]] || return 1
+  local data=${command##* --data }
+  data=${data%/n$n*}
+  [[ $data -ef $dir ]] && return
   # The open files follow a directory that is renamed, and tell it from a copy.
   opened=$(open_directory_of "$pid")
   if [[ -d $opened ]]; then
     [[ $opened -ef $dir/n$n ]]
     return
   fi
-  # The node is starting or stopping, belongs to another user, or has lost its data.
-  local data=${command##* --data }
-  data=${data%/n$n*}
-  [[ $data -ef $dir ]] && return
   # A move to another file system deletes the directory that the node was started in.
   [[ ! -e $data && $pid == "$(recorded_pid "$n")" ]]
 }

@@ -102,6 +102,25 @@ t.test('down stops the node of a directory that was moved by copying and deletin
   t.notOk(isAlive(pid))
 })
 
+t.test('kill stops a node whose own data was moved away while it ran', async (t) => {
+  const { elsewhere, folder, pid, run } = await startCluster(t, 1)
+  renameSync(join(folder, 'n1'), join(elsewhere, 'lost-disk'))
+  t.match(await run('kill', '1'), { code: 0, out: 'n1 is down\n' })
+  t.notOk(isAlive(pid))
+})
+
+t.test('up and down work if the Raft log is a symbolic link to another directory', async (t) => {
+  const { elsewhere, folder, pids, run } = await startCluster(t, 1)
+  await run('down')
+  renameSync(join(folder, 'n1/log'), join(elsewhere, 'log'))
+  symlinkSync(join(elsewhere, 'log'), join(folder, 'n1/log'))
+  t.match(await run('up'), { code: 0 })
+  const pid = Number(pids()[0])
+  t.teardown(() => void (isAlive(pid) && process.kill(pid, 'SIGKILL')))
+  t.match(await run('down'), { code: 0, out: 'n1 is down\n' })
+  t.notOk(isAlive(pid))
+})
+
 t.test('another checkout with the same directory sees and stops the node', async (t) => {
   const { elsewhere, pid, runWith } = await startCluster(t, 1)
   const program = join(elsewhere, 'checkout/cluster.sh')
