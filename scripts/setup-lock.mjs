@@ -5,7 +5,7 @@
 // killed build, so the lock does not depend on process IDs, which are reused and differ between containers.
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync, readdirSync, unlinkSync } from 'node:fs'
+import { accessSync, constants, existsSync, readdirSync, unlinkSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -16,11 +16,29 @@ const directory = resolve(tmpdir())
 const backoffMaxMs = 200
 const quietWaitMs = 2000
 
-/** Acquires the lock of the current directory until this process exits. */
+/**
+ * Acquires the lock of the current directory until this process exits. Only warns if the system does not allow that, as
+ * in a sandbox that forbids Unix sockets.
+ */
 export async function acquireSetupLock() {
+  const notice = setTimeout(() => console.error('waiting for another build in this directory to finish'), quietWaitMs)
+  try {
+    accessSync(directory, constants.R_OK)
+    await contend()
+  } catch (error) {
+    if (error.syscall === undefined) throw error
+    console.error(
+      `building without a lock, so do not start another build in this directory meanwhile: ${error.message}`,
+    )
+    console.error(`The lock is a Unix socket in ${directory}. To use another directory, set TMPDIR.`)
+  } finally {
+    clearTimeout(notice)
+  }
+}
+
+async function contend() {
   const checkout = createHash('sha256').update(process.cwd()).digest('hex').slice(0, 16)
   const prefix = `holdfast-setup-${checkout}-`
-  const notice = setTimeout(() => console.error('waiting for another build in this directory to finish'), quietWaitMs)
   for (;;) {
     const name = prefix + randomBytes(8).toString('hex')
     const withdraw = await listen(name)
@@ -28,7 +46,6 @@ export async function acquireSetupLock() {
     const rivals = (await Promise.all(others.map(findRival))).filter((rival) => rival !== null)
     // A rival deletes the socket if it probes it just before it listens.
     if (rivals.length === 0 && existsSync(join(directory, name))) {
-      clearTimeout(notice)
       process.on('exit', () => remove(name))
       return
     }

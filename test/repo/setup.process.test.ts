@@ -1,6 +1,6 @@
 // Tests how scripts/setup.mjs installs packages and excludes other builds, in a checkout with one local package.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -29,6 +29,12 @@ function createCheckout(t: Test) {
     return new RunningProcess(child)
   }
   return { cwd, env, setUp, start }
+}
+
+function markAsInstalled(cwd: string): void {
+  mkdirSync(join(cwd, 'node_modules'))
+  writeFileSync(join(cwd, 'node_modules/.package-lock.json'), '')
+  writeFileSync(join(cwd, 'package-lock.json'), '{ "packages": {} }')
 }
 
 t.test('development and optional packages are installed although npm is told to omit them', async (t) => {
@@ -73,9 +79,7 @@ t.test('the runner names a program that cannot start, and goes on', async (t) =>
 
 t.test('builds wait for a running build, and run one at a time once it is killed', async (t) => {
   const { cwd, env, start } = createCheckout(t)
-  mkdirSync(join(cwd, 'node_modules'))
-  writeFileSync(join(cwd, 'node_modules/.package-lock.json'), '')
-  writeFileSync(join(cwd, 'package-lock.json'), '{ "packages": {} }')
+  markAsInstalled(cwd)
   const acquire = "await (await import('./scripts/setup-lock.mjs')).acquireSetupLock()"
   const startWithLock = (code: string) => start('--input-type=module', '-e', `${acquire}; ${code}`)
   const block = (ms: number) => `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${ms})`
@@ -90,4 +94,19 @@ t.test('builds wait for a running build, and run one at a time once it is killed
   first.signal('SIGKILL')
   for (const other of others) t.match(await other.ended, { code: 0 })
   t.same(readdirSync(env.TMPDIR), [])
+})
+
+t.test('the build warns and continues if the temporary directory cannot hold its lock', async (t) => {
+  const { cwd, env } = createCheckout(t)
+  markAsInstalled(cwd)
+  // Without these capabilities, permissions also apply to root.
+  const launcher = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override,-dac_read_search'] : []
+  const command = [...launcher, process.execPath, 'scripts/setup.mjs', '--no-compile']
+  for (const [problem, mode] of Object.entries({ 'it cannot be listed': 0o333, 'no socket can be created': 0o555 })) {
+    chmodSync(env.TMPDIR, mode)
+    const result = spawnSync('env', command, { cwd, env, encoding: 'utf8' })
+    chmodSync(env.TMPDIR, 0o755)
+    t.match(result, { status: 0, stderr: /^building without a lock.*EACCES.*TMPDIR/s }, problem)
+    t.same(readdirSync(env.TMPDIR), [])
+  }
 })
