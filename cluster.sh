@@ -203,15 +203,17 @@ command_of() {
   else ps -o args= -p "$1" 2>/dev/null || true; fi
 }
 
-# Prints the data directories whose Raft logs are open in the given directories of file descriptors.
-open_directories_in() {
-  QUOTING_STYLE=literal ls -l "$@" 2>/dev/null | sed -n 's|.* -> \(/.*\)/log/LOCK$|\1|p' || true
+# Prints those of the given file descriptors in /proc that lead to the lock file of a Raft log. Unlike the name of the
+# file, which can mean another file in a container, a descriptor identifies it.
+open_logs_among() {
+  printf '%s\n' "$@" | QUOTING_STYLE=literal xargs ls -ld 2>/dev/null |
+    sed -n 's|.* \(/proc/[0-9]*/fd/[0-9]*\) -> /.*/log/LOCK$|\1|p' || true
 }
 
-# Prints the data directory whose Raft log a process has open, under its current name. Prints nothing if that is unknown.
-open_directory_of() {
-  if [[ -d /proc/self ]]; then open_directories_in "/proc/$1/fd"
-  else lsof -b -n -P -Fn -p "$1" 2>/dev/null | sed -n 's|^n\(/.*\)/log/LOCK$|\1|p' || true; fi
+# Prints a path to the lock file of the Raft log that a process has open. Prints nothing if that is unknown.
+open_log_of() {
+  if [[ -d /proc/self ]]; then open_logs_among "/proc/$1/fd"/*
+  else lsof -b -n -P -Fn -p "$1" 2>/dev/null | sed -n 's|^n\(/.*/log/LOCK\)$|\1|p' || true; fi
 }
 
 # Prints the IDs of the Holdfast nodes on this machine.
@@ -229,20 +231,21 @@ node_processes() {
 
 # Whether process PID is node N of this directory, whichever checkout has started it.
 is_node() {
-  local pid=$1 n=$2 command opened
+  local pid=$1 n=$2 command recorded opened
   command=$(command_of "$pid")
   [[ $command == *"/build/src/main.js --id n$n "*" --http 127.0.0.1:$((http_base + n)) "*" --data "* ]] || return 1
   local data=${command##* --data }
   data=${data%/n$n*}
-  [[ $data -ef $dir ]] && return
-  # The open files follow a directory that is renamed, and tell it from a copy.
-  opened=$(open_directory_of "$pid")
-  if [[ -d $opened ]]; then
-    [[ $opened -ef $dir/n$n ]]
+  recorded=$(recorded_pid "$n")
+  [[ $pid == "$recorded" && $data -ef $dir ]] && return
+  # The open log follows a directory that is renamed, and tells it from a copy.
+  opened=$(open_log_of "$pid")
+  if [[ -f $opened ]]; then
+    [[ $opened -ef $dir/n$n/log/LOCK ]]
     return
   fi
   # A move to another file system deletes the directory that the node was started in.
-  [[ ! -e $data && $pid == "$(recorded_pid "$n")" ]]
+  [[ $pid == "$recorded" && ! -e $data ]]
 }
 
 recorded_pid() { cat "$dir/n$1.pid" 2>/dev/null || true; }
@@ -279,8 +282,8 @@ is_data_open() {
     return
   fi
   while IFS= read -r opened; do
-    [[ $opened -ef $dir/n$1 ]] && return 0
-  done <<<"$(open_directories_in /proc/[0-9]*/fd)"
+    [[ $opened -ef $dir/n$1/log/LOCK ]] && return 0
+  done <<<"$(open_logs_among /proc/[0-9]*/fd/*)"
   return 1
 }
 

@@ -1,6 +1,6 @@
 // Tests that `cluster.sh` acts on all nodes of its data directory, and on no other process.
 import { spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -92,6 +92,36 @@ t.test('down stops the node of a directory that was renamed, but not from a copy
   t.match(await runIn('copy', 'wipe'), { code: 0 })
   t.match(await runIn('renamed', 'down'), { code: 0, out: 'n1 is down\n' })
   t.notOk(isAlive(pid))
+})
+
+t.test('a stopped cluster that takes the path of a renamed one leaves its node alone', async (t) => {
+  const { elsewhere, folder, pid, run, runWith } = await startCluster(t, 1)
+  // Otherwise the node would soon notice that its directory was replaced, and exit.
+  process.kill(pid, 'SIGSTOP')
+  renameSync(folder, join(elsewhere, 'renamed'))
+  cpSync(join(elsewhere, 'renamed'), folder, { recursive: true })
+  rmSync(join(folder, 'n1.pid'))
+
+  t.match(await run('backup', 'file'), { code: 1, err: /no node of the cluster/ })
+  t.match(await run('wipe'), { code: 0 })
+  t.ok(isAlive(pid))
+  t.match(await runWith({ variables: { HOLDFAST_FOLDER: 'renamed' } }, 'kill', '1'), { code: 0 })
+  t.notOk(isAlive(pid))
+})
+
+t.test('wipe leaves a node alone that has other data under the same path, as in a container', { skip }, async (t) => {
+  const { elsewhere, folder, environment, run } = await startCluster(t, 1)
+  await run('down')
+  const volume = join(elsewhere, 'volume')
+  mkdirSync(volume)
+  const upInContainer = ['bash', '-c', 'mount --bind "$1" "$2" && bash "$3" up 1', 'bash', volume, folder, script]
+  const options = { cwd: elsewhere, env: environment }
+  t.match(spawnSync('unshare', ['--map-root-user', '--mount', ...upInContainer], options), { status: 0 })
+  const pid = Number(readFileSync(join(volume, 'n1.pid'), 'utf8'))
+  t.teardown(() => void (isAlive(pid) && process.kill(pid, 'SIGKILL')))
+
+  t.match(await run('wipe'), { code: 0 })
+  t.ok(isAlive(pid))
 })
 
 t.test('down stops the node of a directory that was moved by copying and deleting it', async (t) => {
