@@ -5,7 +5,7 @@
 // killed build, so the lock does not depend on process IDs, which are reused and differ between containers.
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { accessSync, constants, existsSync, readdirSync, unlinkSync } from 'node:fs'
+import { existsSync, readdirSync, unlinkSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -23,7 +23,6 @@ const quietWaitMs = 2000
 export async function acquireSetupLock() {
   const notice = setTimeout(() => console.error('waiting for another build in this directory to finish'), quietWaitMs)
   try {
-    accessSync(directory, constants.R_OK)
     await contend()
   } catch (error) {
     if (error.syscall === undefined) throw error
@@ -42,8 +41,10 @@ async function contend() {
   for (;;) {
     const name = prefix + randomBytes(8).toString('hex')
     const withdraw = await listen(name)
-    const others = readdirSync(directory).filter((other) => other.startsWith(prefix) && other !== name)
-    const rivals = (await Promise.all(others.map(findRival))).filter((rival) => rival !== null)
+    const rivals = await findRivals(prefix, name).catch((error) => {
+      withdraw()
+      throw error
+    })
     // A rival deletes the socket if it probes it just before it listens.
     if (rivals.length === 0 && existsSync(join(directory, name))) {
       process.on('exit', () => remove(name))
@@ -72,6 +73,16 @@ async function listen(name) {
 }
 
 /**
+ * @param {string} prefix The start of the names of this checkout's sockets.
+ * @param {string} ownName
+ */
+async function findRivals(prefix, ownName) {
+  const others = readdirSync(directory).filter((name) => name.startsWith(prefix) && name !== ownName)
+  const rivals = await Promise.all(others.map(findRival))
+  return rivals.filter((rival) => rival !== null)
+}
+
+/**
  * Connects to the socket of another contender. If nothing listens there, deletes it and resolves to null.
  * @param {string} name
  * @returns {Promise<{ gone: Promise<unknown> } | null>} `gone` resolves when the contender has exited or withdrawn.
@@ -84,8 +95,9 @@ async function findRival(name) {
   try {
     await once(socket, 'connect')
   } catch (error) {
-    // Other errors, such as a full backlog, do not show that the contender has ended.
-    if (!['ECONNREFUSED', 'ENOENT', 'EACCES'].includes(error.code)) return { gone }
+    // The contender's backlog is full, or it is just closing its socket. The next round probes it again.
+    if (['EAGAIN', 'ECONNRESET'].includes(error.code)) return { gone }
+    if (!['ECONNREFUSED', 'ENOENT', 'EACCES'].includes(error.code)) throw error
     remove(name)
     return null
   }

@@ -1,6 +1,6 @@
 // Tests how scripts/setup.mjs installs packages and excludes other builds, in a checkout with one local package.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -9,6 +9,8 @@ import { RunningProcess } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { node } from './run-node.ts'
+
+const acquire = "await (await import('./scripts/setup-lock.mjs')).acquireSetupLock()"
 
 function createCheckout(t: Test) {
   const cwd = temporaryDirectory(t)
@@ -80,7 +82,6 @@ t.test('the runner names a program that cannot start, and goes on', async (t) =>
 t.test('builds wait for a running build, and run one at a time once it is killed', async (t) => {
   const { cwd, env, start } = createCheckout(t)
   markAsInstalled(cwd)
-  const acquire = "await (await import('./scripts/setup-lock.mjs')).acquireSetupLock()"
   const startWithLock = (code: string) => start('--input-type=module', '-e', `${acquire}; ${code}`)
   const block = (ms: number) => `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${ms})`
   const first = startWithLock(`console.log('building'); ${block(Infinity)}`)
@@ -109,4 +110,17 @@ t.test('the build warns and continues if the temporary directory cannot hold its
     t.match(result, { status: 0, stderr: /^building without a lock.*EACCES.*TMPDIR/s }, problem)
     t.same(readdirSync(env.TMPDIR), [])
   }
+})
+
+t.test('the build warns and continues if it cannot tell whether another build is running', async (t) => {
+  const { cwd, env, start } = createCheckout(t)
+  markAsInstalled(cwd)
+  const printSocket = "console.log((await import('node:fs')).readdirSync(process.env.TMPDIR)[0])"
+  const earlier = await start('--input-type=module', '-e', `${acquire}; ${printSocket}`).ended
+  const socket = earlier.out.trim()
+  // A sandbox fails the connection with EPERM. A link to itself gives another unexpected error, without privileges.
+  symlinkSync(socket, join(env.TMPDIR, socket))
+  const { ended } = start('scripts/setup.mjs', '--no-compile')
+  t.match(await ended, { code: 0, err: /building without a lock.*ELOOP/ })
+  t.same(readdirSync(env.TMPDIR), [socket])
 })
