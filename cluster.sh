@@ -203,17 +203,17 @@ command_of() {
   else ps -o args= -p "$1" 2>/dev/null || true; fi
 }
 
-# Prints those of the given file descriptors in /proc that lead to the lock file of a Raft log. Unlike the name of the
-# file, which can mean another file in a container, a descriptor identifies it.
-open_logs_among() {
+# Prints the data directories whose Raft logs are open in the given file descriptors of /proc. Each path starts at the
+# root of its process, because the same name can mean another directory in a container.
+open_directories_in() {
   printf '%s\n' "$@" | QUOTING_STYLE=literal xargs ls -ld 2>/dev/null |
-    sed -n 's|.* \(/proc/[0-9]*/fd/[0-9]*\) -> /.*/log/LOCK$|\1|p' || true
+    sed -n 's|.* \(/proc/[0-9]*\)/fd/[0-9]* -> \(/.*\)/log/LOCK$|\1/root\2|p' || true
 }
 
-# Prints a path to the lock file of the Raft log that a process has open. Prints nothing if that is unknown.
-open_log_of() {
-  if [[ -d /proc/self ]]; then open_logs_among "/proc/$1/fd"/*
-  else lsof -b -n -P -Fn -p "$1" 2>/dev/null | sed -n 's|^n\(/.*/log/LOCK\)$|\1|p' || true; fi
+# Prints the data directory whose Raft log a process has open, under its current name. Prints nothing if that is unknown.
+open_directory_of() {
+  if [[ -d /proc/self ]]; then open_directories_in "/proc/$1/fd"/*
+  else lsof -b -n -P -Fn -p "$1" 2>/dev/null | sed -n 's|^n\(/.*\)/log/LOCK$|\1|p' || true; fi
 }
 
 # Prints the IDs of the Holdfast nodes on this machine.
@@ -238,10 +238,10 @@ is_node() {
   data=${data%/n$n*}
   recorded=$(recorded_pid "$n")
   [[ $pid == "$recorded" && $data -ef $dir ]] && return
-  # The open log follows a directory that is renamed, and tells it from a copy.
-  opened=$(open_log_of "$pid")
-  if [[ -f $opened ]]; then
-    [[ $opened -ef $dir/n$n/log/LOCK ]]
+  # The open files follow a directory that is renamed, and tell it from a copy.
+  opened=$(open_directory_of "$pid")
+  if [[ -d $opened ]]; then
+    [[ $opened -ef $dir/n$n ]]
     return
   fi
   # A move to another file system deletes the directory that the node was started in.
@@ -282,8 +282,8 @@ is_data_open() {
     return
   fi
   while IFS= read -r opened; do
-    [[ $opened -ef $dir/n$1/log/LOCK ]] && return 0
-  done <<<"$(open_logs_among /proc/[0-9]*/fd/*)"
+    [[ $opened -ef $dir/n$1 ]] && return 0
+  done <<<"$(open_directories_in /proc/[0-9]*/fd/*)"
   return 1
 }
 

@@ -94,6 +94,13 @@ t.test('down stops the node of a directory that was renamed, but not from a copy
   t.notOk(isAlive(pid))
 })
 
+t.test('wipe in a copy with hard links leaves the node of the original alone', async (t) => {
+  const { elsewhere, folder, pid, runWith } = await startCluster(t, 1)
+  t.match(spawnSync('cp', ['-al', folder, join(elsewhere, 'copy')]), { status: 0 })
+  await runWith({ variables: { HOLDFAST_FOLDER: 'copy' } }, 'wipe')
+  t.ok(isAlive(pid))
+})
+
 t.test('a stopped cluster that takes the path of a renamed one leaves its node alone', async (t) => {
   const { elsewhere, folder, pid, run, runWith } = await startCluster(t, 1)
   // Otherwise the node would soon notice that its directory was replaced, and exit.
