@@ -1,8 +1,8 @@
 // The builds of Holdfast that a benchmark compares: this checkout, and those named by `--build`.
 import { existsSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { checkFlag } from '../test/support/commands/flags.ts'
+import { root } from '../test/support/compiled.ts'
 
 export interface Build {
   /** The name under which its results are reported. */
@@ -11,7 +11,7 @@ export interface Build {
   readonly directory: string
 }
 
-export const thisBuild: Build = { name: 'Holdfast', directory: fileURLToPath(new URL('../..', import.meta.url)) }
+export const thisBuild: Build = { name: 'Holdfast', directory: root }
 
 /** Returns the build in another checkout. Exits with a usage error if there is none. */
 export function buildIn(checkout: string): Build {

@@ -5,7 +5,8 @@ import type { ChildProcessByStdio } from 'node:child_process'
 import { cpSync, existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { pathToFileURL } from 'node:url'
+import { compiled } from '../../test/support/compiled.ts'
 import { compiledFile, thisBuild } from '../builds.ts'
 import type { Build } from '../builds.ts'
 
@@ -64,7 +65,7 @@ function commandOf({ kind, language }: Program, build: Build): readonly [string,
   switch (language) {
     case 'Node.js': {
       const library = pathToFileURL(compiledFile(build, 'client/index.js')).href
-      return [process.execPath, fileURLToPath(new URL(`node/${kind}.js`, import.meta.url)), library]
+      return [process.execPath, compiled(`bench/peers/node/${kind}.js`), library]
     }
     case 'Python':
       return ['python3', join(sources, `python/${kind}.py`)]
