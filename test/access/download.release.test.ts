@@ -9,7 +9,9 @@ import { createServer as createHttpsServer } from 'node:https'
 import { connect, createServer } from 'node:net'
 import type { Server, Socket } from 'node:net'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
+import { compiled } from '../support/compiled.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { authority, certificate } from '../support/tls/test-certificates.ts'
 
@@ -57,7 +59,7 @@ const tlsProxy = await listen(proxying(createHttpsServer(tls)))
 
 /** Downloads from each host with its variables, and returns the texts or the error messages. */
 async function downloads(...cases: readonly (readonly [host: string, variables: object])[]): Promise<string[]> {
-  const script = `import { download } from '${new URL('../../src/access/download.js', import.meta.url).href}'
+  const script = `import { download } from '${pathToFileURL(compiled('src/access/download.js')).href}'
     for (const [host, variables] of ${JSON.stringify(cases)}) {
       Object.assign(process.env, { NO_PROXY: '' }, variables)
       console.log(await download('https://' + host + '/keys').catch(({ message }) => message.replaceAll('\\n', ' ')))
