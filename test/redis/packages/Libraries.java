@@ -101,13 +101,18 @@ public class Libraries {
       shedLock.contendWith(new RedisLockProvider(redis));
       safeUpdate.contendWith(new RedisLockProvider.Builder(redis).safeUpdate(true).build());
       var registry = new RedisLockRegistry(redis, "mutex");
-      spinLock.repeat(() -> registry.executeLocked(spinLock.name, spinLock::work));
+      spinLock.repeat(() -> registry.executeLocked(spinLock.lockName(), spinLock::work));
     }
   }
 
   record Section(String name, AtomicInteger holders) {
     Section(String name) {
       this(name, new AtomicInteger());
+    }
+
+    /** Differs from the names of the steps, which leave locks held. */
+    String lockName() {
+      return name + "/contended";
     }
 
     void work() throws InterruptedException {
@@ -118,7 +123,7 @@ public class Libraries {
 
     void contendWith(LockProvider provider) {
       repeat(() -> {
-        var lock = lock(provider, name, LONG, Duration.ZERO);
+        var lock = lock(provider, lockName(), LONG, Duration.ZERO);
         if (lock.isEmpty()) return;
         work();
         lock.get().unlock();

@@ -73,7 +73,7 @@ func steps(name string, pool adapter.Pool) {
 	step("late release", errorOf(expiring.Unlock()))
 }
 
-// Each pool stands for one instance of an application.
+// Each pool stands for one instance of an application. The lock has a name of its own, because steps leaves locks held.
 func contend(name string, instances ...adapter.Pool) {
 	var holders atomic.Int32
 	attempt := func(mutex *redsync.Mutex) error {
@@ -94,7 +94,7 @@ func contend(name string, instances ...adapter.Pool) {
 		go func() {
 			for {
 				time.Sleep(50 * time.Millisecond)
-				if err := attempt(redsync.New(pool).NewMutex(name)); err != nil {
+				if err := attempt(redsync.New(pool).NewMutex(name + "/contended")); err != nil {
 					fmt.Printf("%s error %q\n", name, err)
 				}
 			}
