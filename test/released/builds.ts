@@ -21,6 +21,7 @@ const history = [
   { version: '1.0.0', commit: 'e6337fb3dea0cdd173c760fd9556a94edd8564e5', clusterVersion: 9 },
   { version: '1.1.0', commit: '8bfe05710118ab468e81f95cf9d0c47d5c210a1b', clusterVersion: 10 },
   { version: '1.2.0', commit: '0a39147df898c4ee6ec44eadaed0e6254832d9fd', clusterVersion: 10 },
+  { version: '1.3.0', commit: '0b38893c8bb0f44c43f590693b974e523917cf8c', clusterVersion: 10 },
 ]
 
 /** The packages that releases load at run time, whether they declare or bundle them. */
