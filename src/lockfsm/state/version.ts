@@ -29,10 +29,13 @@
 //                     members report their preferred leaders
 //   10       1.1.0    jobs: the job with the most bytes in the oldest quarter of the dated runs loses a run first; the
 //                     dated run with the greatest name is protected like the one that began last
+//   11       2.0.0    a session keeps the grant of a request whose queue position a response has reported; reads and
+//                     events do not show an unclaimed grant as held
+//                     jobs: a job's latest run is never evicted; a release without an outcome gives the run up
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
-export const newestClusterVersion = asClusterVersion(10)
+export const newestClusterVersion = asClusterVersion(11)
 
 /** The first cluster version that has each feature. */
 export const since = {

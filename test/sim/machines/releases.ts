@@ -17,6 +17,8 @@ const release050: ReleaseInfo = { release: '0.5.0', maxVersion: asClusterVersion
 const release070: ReleaseInfo = { release: '0.7.0', maxVersion: asClusterVersion(8) }
 /** It also stands for 0.9.0 and 1.0.0, which have the same cluster versions. */
 const release080: ReleaseInfo = { release: '0.8.0', maxVersion: asClusterVersion(9) }
+/** It also stands for 1.2.0 and 1.3.0, which have the same cluster versions. */
+const release110: ReleaseInfo = { release: '1.1.0', maxVersion: asClusterVersion(10) }
 export const newestRelease: ReleaseInfo = { release: '2.0.0', maxVersion: newestClusterVersion }
 
 /** A release that supports the newest cluster version would be simulated exactly like the newest release. */
@@ -28,6 +30,7 @@ const earlierReleases = [
   release050,
   release070,
   release080,
+  release110,
 ].filter(({ maxVersion }) => maxVersion < newestClusterVersion)
 
 /** A simulation with mixed releases uses one of these sets besides the newest release. */
