@@ -12,14 +12,19 @@ x-node: &node
     interval: 5s
     start_period: 1m
 
-x-members: &members n1=n1:7200,n2=n2:7200,n3=n3:7200
+x-settings: &settings
+  HOLDFAST_MEMBERS: n1=n1:7200,n2=n2:7200,n3=n3:7200
+  # The nodes have no TLS or access control, so keep their published ports on 127.0.0.1.
+  HOLDFAST_TRUSTED_NETWORK: 'true'
+  # Keeps web pages from reading these ports through DNS rebinding.
+  HOLDFAST_CHECK_HOST: 'true'
 
 services:
   n1:
     <<: *node
     environment:
+      <<: *settings
       HOLDFAST_ID: n1
-      HOLDFAST_MEMBERS: *members
       HOLDFAST_HTTP_URL: http://127.0.0.1:7101
       HOLDFAST_ALLOW_ORIGINS: http://localhost:7101
     ports: ['127.0.0.1:7101:7100']
@@ -27,8 +32,8 @@ services:
   n2:
     <<: *node
     environment:
+      <<: *settings
       HOLDFAST_ID: n2
-      HOLDFAST_MEMBERS: *members
       HOLDFAST_HTTP_URL: http://127.0.0.1:7102
       HOLDFAST_ALLOW_ORIGINS: http://localhost:7102
     ports: ['127.0.0.1:7102:7100']
@@ -36,8 +41,8 @@ services:
   n3:
     <<: *node
     environment:
+      <<: *settings
       HOLDFAST_ID: n3
-      HOLDFAST_MEMBERS: *members
       HOLDFAST_HTTP_URL: http://127.0.0.1:7103
       HOLDFAST_ALLOW_ORIGINS: http://localhost:7103
     ports: ['127.0.0.1:7103:7100']

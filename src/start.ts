@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { loadJose } from './access/issuer-keys.ts'
 import { ReloadingAccess } from './access/reloading-access.ts'
 import { formatAddress } from './base/address.ts'
+import type { Address } from './base/address.ts'
 import { asError } from './base/assert.ts'
 import type { ConfigSource } from './base/config-source.ts'
-import { resolveListenAddress } from './base/dns-lookup.ts'
 import { ownRelease } from './base/version.ts'
 import { hashRecord, expiredKeyRanges } from './codec/record.ts'
 import type { App } from './http/server.ts'
@@ -22,17 +22,19 @@ import { HoldfastNode } from './node/node.ts'
 import type { NodeDeps, NodeOptions } from './node/node.ts'
 import { defaultRaftOptions } from './raft/options.ts'
 import type { RedisServer } from './redis/server.ts'
-import { ConfigError, exposureWarning, isLoopback, readConfig } from './server/config.ts'
+import { ConfigError, readConfig } from './server/config.ts'
 import type { Config } from './server/config.ts'
 import { rejectMarker } from './server/deleted-data.ts'
 import { exitWithError } from './server/exit.ts'
+import { checkExposure, checksHost, resolveListenAddresses } from './server/exposure.ts'
+import type { ListenAddresses } from './server/exposure.ts'
 import { usage } from './server/flags.ts'
 import { optimizeEarlyWhileCalm } from './server/early-optimization.ts'
 import { connectionsMaxByFiles } from './server/file-limit.ts'
 import { disablePretenuring, expectRecords, limitHeapGrowth } from './server/garbage-collection.ts'
 import { Lifecycle } from './server/lifecycle.ts'
 import type { NodeParts } from './server/lifecycle.ts'
-import type { RedisPorts } from './server/redis-flags.ts'
+import { isLoopback } from './server/loopback.ts'
 import { unknownVariableWarnings } from './server/unknown-variables.ts'
 import { resumeRestore, summaryOf, withPermissions } from './server/restore-file.ts'
 import { isTrialRestore, readWithinMemory, runTrialRestore } from './server/restore-memory.ts'
@@ -90,6 +92,7 @@ async function assemble(lifecycle: Lifecycle): Promise<NodeParts> {
   const config = readConfig(process.argv.slice(2), process.env)
   const log = createLog(config.id, config.logLevel, config.logFormat)
   for (const warning of [...config.warnings, ...unknownVariableWarnings(process.env)]) log.warn(warning)
+  const addresses = await checkListenAddresses(config, log)
   const memory = createMemory(tableBytes(config))
   const clientsMax = Math.min(connectionsMaxByFiles(), connectionsMaxByMemory({ usesTls: config.httpTls !== null }))
   const bootstrapStore = new BootstrapFile(join(config.dataDirectory, 'founding'))
@@ -112,7 +115,7 @@ async function assemble(lifecycle: Lifecycle): Promise<NodeParts> {
   const { CronThread } = await import('./service/workers/cron-thread.ts')
   const { accessFile, audit } = await openAccess(config, log, isUpgrading)
   const wire = await createTcpWire({
-    listen: await peerListenAddress(config, log),
+    listen: addresses.peer,
     frameBytesMax,
     queueBytesMax: peerQueueBytesMax,
     dialTimeoutMs,
@@ -140,8 +143,8 @@ async function assemble(lifecycle: Lifecycle): Promise<NodeParts> {
   service.metrics.addProcess()
   service.metrics.addTlsPorts(tlsPorts)
   service.limits.startLogging()
-  const server = await serveHttp(service, config, httpTls)
-  const redis = config.redis === null ? null : await serveRedis(config.redis, service, httpTls)
+  const server = await serveHttp(service, config, addresses, httpTls)
+  const redis = await serveRedis(service, addresses, httpTls)
   if (config.noBootstrap && node.bootstrapRecord === null) log.warn(whyNotReady(node))
   limitHeapGrowth()
   node.start(() => {
@@ -171,42 +174,57 @@ function hasApplied({ replica }: HoldfastNode, index: number): boolean {
   return appliedIndex >= Math.min(index, log.lastIndex)
 }
 
-async function serveHttp(service: Service, config: Config, tls: TlsPort | null): Promise<App> {
+async function serveHttp(
+  service: Service,
+  config: Config,
+  addresses: ListenAddresses,
+  tls: TlsPort | null,
+): Promise<App> {
   const { buildServer } = await import('./http/server.ts')
-  const server = await buildServer(service, { allowedOrigins: config.allowedOrigins, tls: tls ?? undefined })
-  const listens = await resolveListenAddress(config.http)
-  await server.listen(listens)
-  const http = config.httpUrl
+  const server = await buildServer(service, {
+    allowedOrigins: config.allowedOrigins,
+    hostCheck: checksHost(config, addresses) ? { listenHost: config.http.host } : undefined,
+    tls: tls ?? undefined,
+  })
+  await server.listen({ ...addresses.http })
+  const listens = formatAddress(addresses.http)
   const peers = formatAddress(config.peerListen)
-  service.log.info({ http, listens: formatAddress(listens), peers, data: config.dataDirectory }, 'started')
+  service.log.info({ http: config.httpUrl, listens, peers, data: config.dataDirectory }, 'started')
   return server
 }
 
 /** The transport and Lua are loaded only here, so that a node without these ports does not pay for them. */
 async function serveRedis(
-  { redis, sentinel }: RedisPorts,
   service: Service,
+  { redis, sentinel }: ListenAddresses,
   tls: TlsPort | null,
-): Promise<RedisServer> {
+): Promise<RedisServer | null> {
+  if (redis === null) return null
   const { RedisServer } = await import('./redis/server.ts')
   const server = new RedisServer(service, tls)
-  await server.serveLocks(await resolveListenAddress(redis.listen))
-  if (sentinel !== null) await server.serveSentinel(await resolveListenAddress(sentinel.listen))
-  const addresses = { redis: formatAddress(redis.listen), sentinel: sentinel && formatAddress(sentinel.listen) }
+  await server.serveLocks(redis)
+  if (sentinel !== null) await server.serveSentinel(sentinel)
+  const addresses = { redis: formatAddress(redis), sentinel: sentinel && formatAddress(sentinel) }
   service.log.info(addresses, 'serving the Redis protocol')
   return server
 }
 
-/** Warns about Debian's default of resolving the machine's own host name to 127.0.1.1, which peers cannot reach. */
-async function peerListenAddress({ peerListen }: Config, log: Log): Promise<Config['peerListen']> {
-  const address = await resolveListenAddress(peerListen)
-  if (isLoopback(address) && !isLoopback(peerListen)) {
-    const advice = `If there are members on other machines, add --peer-listen 0.0.0.0:${address.port}`
-    log.warn(
-      `${peerListen.host} resolves to ${address.host} here, so only this machine can reach the peer port. ${advice}`,
-    )
-  }
-  return address
+/** Call before anything is written, so that a rejected start leaves the data directory unchanged. */
+async function checkListenAddresses(config: Config, log: Log): Promise<ListenAddresses> {
+  const addresses = await resolveListenAddresses(config)
+  const exposure = checkExposure(config, addresses)
+  if (exposure !== null) log.warn(exposure)
+  warnOfUnreachablePeerPort(config, addresses.peer, log)
+  return addresses
+}
+
+/** Debian by default resolves the machine's own host name to 127.0.1.1, which peers cannot reach. */
+function warnOfUnreachablePeerPort({ peerListen }: Config, address: Address, log: Log): void {
+  if (!isLoopback(address) || isLoopback(peerListen)) return
+  const advice = `If there are members on other machines, add --peer-listen 0.0.0.0:${address.port}`
+  log.warn(
+    `${peerListen.host} resolves to ${address.host} here, so only this machine can reach the peer port. ${advice}`,
+  )
 }
 
 async function openAccess(
@@ -214,8 +232,6 @@ async function openAccess(
   log: Log,
   isUpgrading: boolean,
 ): Promise<{ accessFile: ReloadingAccess | null; audit: AuditSink }> {
-  const exposure = exposureWarning(config)
-  if (exposure !== null) log.warn(exposure)
   const report = (level: 'info' | 'warn', message: string): void => log[level](message)
   const accessFile =
     config.access === null ? null : await ReloadingAccess.open({ ...config.access, isUpgrading, now: Date.now, report })

@@ -34,7 +34,7 @@ const rows = {
   foreign_origin: {
     status: 403,
     title: 'Cross-origin request',
-    meaning: 'a web page from another origin sent this request; nothing was done',
+    meaning: 'a web page from another origin sent this request, or the node does not know its `Host`; nothing was done',
   },
   session_unknown: { status: 404, title: 'Unknown session', meaning: 'no session with this id was ever opened' },
   not_found: {

@@ -16,6 +16,7 @@ import { terminateTls } from './connections/tls.ts'
 import { startInSlices } from './connections/slices.ts'
 import { addConsoleRoutes } from './console.ts'
 import { addErrorHandlers, rejectConnection, rejectOtherMethods, sendError } from './errors.ts'
+import { Hosts, rejectForeignHosts } from './hosts.ts'
 import { acceptUpgrades } from './mux/upgrade.ts'
 import { addOpenApi } from './openapi/document.ts'
 import { addPageRoutes } from './openapi/page.ts'
@@ -29,6 +30,8 @@ import { serialize } from './serializers.ts'
 export interface ServerOptions {
   /** Origins besides the node's own addresses whose web pages may send requests that change something. */
   readonly allowedOrigins: readonly string[]
+  /** Rejects host names other than local ones, `listenHost`, and those of the node's URL and origins. Default: off. */
+  readonly hostCheck?: { readonly listenHost: string } | undefined
   /** Default: clients connect without TLS. */
   readonly tls?: TlsPort | undefined
 }
@@ -37,11 +40,13 @@ export type App = FastifyInstance
 
 /** Closing the server also closes the service. */
 export async function buildServer(service: Service, options: ServerOptions): Promise<App> {
-  const { allowedOrigins, tls } = options
+  const { allowedOrigins, hostCheck, tls } = options
   const { node, log } = service
   const server = new HttpServer()
   const connections = new ConnectionLimit(service)
-  const origins = new Origins([node.setup.httpUrl, ...allowedOrigins])
+  const urls = [node.setup.httpUrl, ...allowedOrigins]
+  const origins = new Origins(urls)
+  const hosts = hostCheck && new Hosts([hostCheck.listenHost, ...urls.map((url) => new URL(url).hostname)])
   const app = addResponseConventions(createApp(service, server), service)
   readJsonBodies(app)
   respondInOrder(app)
@@ -49,6 +54,7 @@ export async function buildServer(service: Service, options: ServerOptions): Pro
   closeWhileIsolated(app, service)
   app.addHook('onClose', async () => service.close())
   connections.rejectSpareRequests(app)
+  if (hosts !== undefined) rejectForeignHosts(app, hosts)
   rejectForeignPages(app, origins)
 
   const openApiRoute = addOpenApi(app)
@@ -59,7 +65,7 @@ export async function buildServer(service: Service, options: ServerOptions): Pro
   // Added afterwards, so that programs get 404 instead of 405 for other methods on these paths.
   addConsoleRoutes(app)
   addPageRoutes(app)
-  acceptUpgrades(app, service, { server, origins, connections })
+  acceptUpgrades(app, service, { server, origins, hosts, connections })
 
   const serve = (socket: Socket): void => server.serve(socket)
   const accept = tls === undefined ? serve : terminateTls(app, { log, connections, port: tls, serve })

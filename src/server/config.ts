@@ -1,5 +1,4 @@
-// Reads and validates a node's configuration from flags or, where a flag is absent, from environment variables. Also
-// builds the startup warning about insecure settings.
+// Reads and validates a node's configuration from flags or, where a flag is absent, from environment variables.
 import { parseArgs } from 'node:util'
 import { offSpellings, onSpellings } from '../base/switches.ts'
 import { readAccessFlags } from '../access/flags.ts'
@@ -15,6 +14,7 @@ import { readPortTls } from '../tls/flags.ts'
 import type { PortTls } from '../tls/flags.ts'
 import { hiddenOptions, logFormats, logLevels, options } from './flags.ts'
 import type { LogFormat, LogLevel } from './flags.ts'
+import { isLoopback } from './loopback.ts'
 import { readRedisPorts } from './redis-flags.ts'
 import type { RedisPorts } from './redis-flags.ts'
 
@@ -37,6 +37,10 @@ export interface Config {
   readonly requiresKeyTtl: boolean
   /** Additional origins from which browsers may send state-changing requests. */
   readonly allowedOrigins: readonly string[]
+  /** Whether ports beyond loopback may lack TLS and access control. */
+  readonly trustsNetwork: boolean
+  /** Whether the HTTP port rejects foreign host names, or null for the default. */
+  readonly checksHost: boolean | null
   /** TLS settings of the client port, or null for plaintext. */
   readonly httpTls: PortTls | null
   /** TLS settings of the peer port, or null for plaintext. */
@@ -135,6 +139,8 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     redis: readRedisPorts({ address: optionalAddress, http, httpUrl, error: configError }),
     requiresKeyTtl: parseSwitch('redis-require-ttl', text('redis-require-ttl', 'false')),
     allowedOrigins: parseOrigins(given('allow-origins') ?? ''),
+    trustsNetwork: parseSwitch('trusted-network', text('trusted-network', 'false')),
+    checksHost: given('check-host') === null ? null : parseSwitch('check-host', text('check-host')),
     dataDirectory: text('data', `.holdfast/${id}`),
     ...readRaftTiming(text),
     diskLowBytes: parseCount('disk-low-bytes', text('disk-low-bytes', String(256 * 1024 ** 2)), 0, 1024 ** 5),
@@ -350,34 +356,4 @@ function readReplicatesIdentities(given: (flag: string) => string | null): boole
 
 function parseSwitch(flag: string, text: string): boolean {
   return onSpellings.includes(parseEnum(flag, text, [...onSpellings, ...offSpellings]))
-}
-
-export function isLoopback({ host }: Address): boolean {
-  return host === 'localhost' || host === '::1' || /^127(\.\d+){3}$/.test(host)
-}
-
-type SecurityConfig = Pick<Config, 'id' | 'http' | 'redis' | 'peerListen' | 'httpTls' | 'peerTls' | 'access'>
-
-/** The startup warning for a node that listens beyond loopback without TLS or access control, or null. */
-export function exposureWarning(config: SecurityConfig): string | null {
-  const { id, http, redis, peerListen, httpTls, peerTls, access } = config
-  const isExposed = ![http, redis?.redis.listen ?? http, redis?.sentinel?.listen ?? http].every(isLoopback)
-  const open: (readonly [what: string, remedy: string])[] = []
-  if (!isLoopback(peerListen) && peerTls?.isRequired !== true) {
-    const make = `\`holdfast tls ca\`, \`holdfast tls cert ${id}\`, then --peer-cert, --peer-key and --peer-ca`
-    open.push(['impersonate a member', peerTls === null ? make : '--peer-tls require'])
-  }
-  if (isExposed && httpTls?.isRequired !== true) {
-    const make = `\`holdfast tls cert ${id} --host HOST\`, then --http-cert and --http-key`
-    open.push(['read and modify client traffic', httpTls === null ? make : '--http-tls require'])
-  }
-  if (isExposed && access?.mode !== 'require') {
-    open.push([
-      'release any lock',
-      access === null ? '`holdfast key add NAME`, then --access-file' : '--access require',
-    ])
-  }
-  if (open.length === 0) return null
-  const each = open.map(([what, remedy]) => `${what} (fix: ${remedy})`)
-  return `this node listens on a non-loopback address, and any host on the network can ${each.join('; ')}. See docs/operations/security.md`
 }

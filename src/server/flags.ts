@@ -124,11 +124,25 @@ const optionGroups: Readonly<Record<string, readonly Option[]>> = {
         '`http://<http>`, or `https://<http>` if TLS is required; a wildcard host such as `0.0.0.0` is replaced by the host of the peer address',
     },
     {
+      flag: 'trusted-network',
+      variable: 'HOLDFAST_TRUSTED_NETWORK',
+      value: null,
+      meaning: 'allow ports beyond loopback without TLS or access control; only trusted hosts may reach them',
+      byDefault: 'false',
+    },
+    {
+      flag: 'check-host',
+      variable: 'HOLDFAST_CHECK_HOST',
+      value: null,
+      meaning: 'reject HTTP requests for unknown host names, which protects against DNS rebinding',
+      byDefault: 'true if `--http` is on loopback and permissions are not enforced',
+    },
+    {
       flag: 'allow-origins',
       variable: 'HOLDFAST_ALLOW_ORIGINS',
       value: 'list',
       meaning:
-        'comma-separated origins from which browsers reach this node through a proxy, such as `https://locks.example`',
+        'comma-separated origins from which browsers reach this node through a proxy, such as `https://locks.example`; their hosts pass `--check-host`',
       byDefault: 'none; `--http-url` and same-origin requests are always allowed',
     },
     {

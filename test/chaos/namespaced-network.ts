@@ -49,7 +49,9 @@ export class NamespacedNetwork implements PeerNetwork {
     }
     const members = ids.map((id) => `${id}=${hostOf(id)}:${peerPort}`).join(',')
     const nodes = ids.map((id) => {
-      const installation = { through: inside(id), isOptimized: true, ...(program === null ? {} : { program }) }
+      // Earlier releases, which can run here too, reject the flag but not the variable.
+      const through = [...inside(id), 'env', 'HOLDFAST_TRUSTED_NETWORK=true']
+      const installation = { through, isOptimized: true, ...(program === null ? {} : { program }) }
       return new ClusterNode({ id, host: hostOf(id), httpPort, peerPort }, members, directory, installation)
     })
     return new NamespacedNetwork(nodes)

@@ -16,7 +16,7 @@ async function listen(t: Test, own: CertificateWithKey, isRequired: boolean, cli
   const tls = await tlsPort(files, null, isRequired)
   const service = new Service(createNode(), { log: createLog('n1', 'silent'), clientsMax })
   service.metrics.addTlsPorts([tls])
-  const app = await buildServer(service, { allowedOrigins: [], tls })
+  const app = await buildServer(service, { allowedOrigins: [], hostCheck: { listenHost: '127.0.0.1' }, tls })
   await app.listen({ host: '127.0.0.1', port: 0 })
   t.teardown(() => app.close())
   const { port } = Object(app.server.address())
@@ -97,6 +97,19 @@ t.test('the origin check accepts the https origin of a node that uses TLS', asyn
   }
   t.match(await from(`https://127.0.0.1:${port}`), { text: /no_leader/ })
   t.match(await from(`http://127.0.0.1:${port}`), { text: /foreign_origin/ })
+})
+
+t.test('the Host check accepts the names in the certificate, but only over TLS', async (t) => {
+  t.testdir()
+  const ours = await authority()
+  const { port } = await listen(t, await certificate(ours, ['locks.example']), false)
+  const under = (host: string, send: typeof request) => {
+    const call = { port, ca: ours.certificate, servername: 'locks.example', headers: { host } }
+    return answerTo(send, call as RequestOptions)
+  }
+  t.match(await under('locks.example', requestTls), { status: 200 })
+  t.match(await under('page.example', requestTls), { status: 403 })
+  t.match(await under('locks.example', request), { status: 403 })
 })
 
 t.test('TLS clients count toward the connection limit', async (t) => {

@@ -55,6 +55,9 @@ t.test('the services become healthy, grant locks inside and outside, and survive
       'the console may act',
     )
 
+  const underForeignName = "curl -s -H 'host: page.example' 127.0.0.1:7102/v1/locks"
+  t.match(await network.shell(underForeignName), 'foreign_origin', 'a web page cannot read the published port')
+
   const master = await network.shell('redis-cli -p 7402 SENTINEL get-master-addr-by-name holdfast')
   t.match(master, /^127\.0\.0\.1\n730[123]$/)
   t.equal(await network.shell(`redis-cli -p ${master.slice(-4)} SET hello-redis my-value NX PX 30000`), 'OK')

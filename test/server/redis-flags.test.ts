@@ -1,6 +1,6 @@
 import t from 'tap'
 import { formatAddress } from '../../src/base/address.ts'
-import { exposureWarning, readConfig } from '../../src/server/config.ts'
+import { readConfig } from '../../src/server/config.ts'
 
 const least = ['--id', 'n1', '--members', 'n1=127.0.0.1:7201']
 const configOf = (flags: string, environment = {}) =>
@@ -43,12 +43,6 @@ t.test('an invalid Redis setting gets an error that names its flag', async (t) =
     ['--redis a:1 --sentinel a:2 --sentinel-advertise [::]:7400', /^--sentinel-advertise: .*wildcard/],
   ] as const
   for (const [flags, message] of cases) t.throws(() => configOf(flags), { name: 'ConfigError', message }, flags)
-})
-
-t.test('a Redis or Sentinel port beyond loopback gets the exposure warning', async (t) => {
-  t.equal(exposureWarning(configOf('--redis 127.0.0.1:7300 --sentinel localhost:7400')), null)
-  for (const flags of ['--redis 0.0.0.0:7300', '--redis 127.0.0.1:7300 --sentinel 10.0.0.1:7400'])
-    t.match(exposureWarning(configOf(flags)), /read and modify client traffic.*release any lock/, flags)
 })
 
 function advertised(flags: string) {

@@ -5,7 +5,7 @@ import { Failure } from '../common/failures.ts'
 import { examplesText, withExamples } from '../common/flags.ts'
 import { writeOut } from '../output/output.ts'
 
-const example = `holdfast serve --id n1 --members n1=10.0.0.1:7201,n2=10.0.0.2:7201,n3=10.0.0.3:7201 --http 10.0.0.1:7101`
+const example = `holdfast serve --id n1 --members n1=10.0.0.1:7201,n2=10.0.0.2:7201,n3=10.0.0.3:7201 --http 10.0.0.1:7101 --trusted-network`
 
 /** Registers `serve` only for help and completion. main.ts runs it without commander. */
 export function addServe(program: Command): void {

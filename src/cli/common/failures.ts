@@ -87,7 +87,10 @@ const handlingByCode: Readonly<Record<ErrorCode, ErrorHandling>> = {
   unauthenticated: { ending: 'refused', advice: 'Set HOLDFAST_KEY or HOLDFAST_KEY_FILE to a valid access key' },
   forbidden: { ending: 'refused', advice: 'Run `holdfast whoami` to see your permissions' },
   not_owner: { ending: 'refused', advice: 'Run `holdfast show NAME` to see which identity holds the lock' },
-  foreign_origin: { ending: 'refused', advice: 'Configure your proxy not to add an `Origin` header' },
+  foreign_origin: {
+    ending: 'refused',
+    advice: "Use the node's own address, or check the `Host` and `Origin` headers that your proxy sends",
+  },
   not_found: {
     ending: 'refused',
     advice:

@@ -15,6 +15,7 @@ import type { Service } from '../../service/service.ts'
 import type { HttpServer } from '../connections/http-server.ts'
 import type { ConnectionLimit } from '../connections/limit.ts'
 import { pendingResponse } from '../connections/pipelining.ts'
+import type { Hosts } from '../hosts.ts'
 import type { Origins } from '../origins.ts'
 import { apiVersionOf, identify } from '../request.ts'
 import { muxPath, muxProtocol } from '../routes.ts'
@@ -23,6 +24,8 @@ import { MuxConnection } from './connection.ts'
 interface UpgradeDeps {
   readonly server: HttpServer
   readonly origins: Origins
+  /** Undefined if every host name is served. */
+  readonly hosts: Hosts | undefined
   readonly connections: ConnectionLimit
 }
 
@@ -30,7 +33,7 @@ interface UpgradeDeps {
 export function acceptUpgrades(
   app: FastifyInstance,
   service: Service,
-  { server, origins, connections }: UpgradeDeps,
+  { server, origins, hosts, connections }: UpgradeDeps,
 ): void {
   const opened = new Set<MuxConnection>()
   let isClosing = false
@@ -42,7 +45,8 @@ export function acceptUpgrades(
       socket.unshift(Buffer.concat([headWithoutOffer(request), first]))
       server.serve(socket)
     }
-    if (!asksForMux(request) || origins.isForeign(request) || connections.isSpare(socket)) return decline()
+    const isForeign = origins.isForeign(request) || hosts?.isForeign(request) === true
+    if (!asksForMux(request) || isForeign || connections.isSpare(socket)) return decline()
     identify(service, request, (caller) => {
       // While a token was verified, the client may have hung up or the server may have begun to close.
       if (isClosing || !socket.readable) socket.destroy()

@@ -31,12 +31,11 @@ export function describeRoute(route: Route | undefined): FastifySchema {
   }
 }
 
-function errorCodesOf({ method, operation }: Route): ErrorCode[] {
+function errorCodesOf({ operation }: Route): ErrorCode[] {
   const { requires, body, errors = [] } = operation
-  const codes: ErrorCode[] = ['invalid_request', 'wrong_cluster', 'internal']
+  const codes: ErrorCode[] = ['invalid_request', 'foreign_origin', 'wrong_cluster', 'internal']
   if (requires !== null) codes.push('unauthenticated', 'forbidden')
   if (requires?.permission === 'hold') codes.push('not_owner')
-  if (method !== 'GET') codes.push('foreign_origin')
   if (body !== undefined || 'command' in operation) codes.push('too_large', 'unsupported_media_type')
   if (!('run' in operation)) codes.push('no_leader', 'overloaded')
   if ('command' in operation) codes.push('disk_low', 'outcome_unknown')
