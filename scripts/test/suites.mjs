@@ -106,6 +106,7 @@ export const suites = [
       linux,
       ...['tini', 'curl', 'jq', 'python3', 'openssl'].map((name) => debian(name)),
       debian('redis-tools', 'redis-cli'),
+      debian('openssh-client', 'ssh-agent'),
       ...namespaces,
     ],
     // The copy in which a mutant runs cannot compile a release.

@@ -36,18 +36,16 @@ async function supervise(
   const mark = randomBytes(16).toString('hex')
   const warnings: string[] = []
   const warn = (message: string) => void warnings.push(message)
-  const notes: string[] = []
-  const inform = (message: string) => void notes.push(message)
   const watchdog = await WatchdogLink.start(mark, warn)
   const lease = { remainingMs: 60_000 }
   const lock = { name: 'job', token: 1, signal, remainingMs: () => lease.remainingMs }
   const command = ['sh', '-c', `cd "$0" || exit; ${script}`, directory]
   const options = { command, mark, sharedSession: null, graceMs, lingerMs, forwardsReload }
-  const supervised = await startSupervised({ ...options, lock, warn, inform, watchdog })
+  const supervised = await startSupervised({ ...options, lock, warn, inform: warn, watchdog })
   const passDeadline = () => watchdog.sendDeadline({ at: systemClock.now(), remainingMs: 0 })
   const ended = supervised.end()
   t.teardown(async () => void (supervised.deliver('SIGKILL'), await ended))
-  return { supervised, ended, pid: await pidIn(join(directory, 'pid')), lease, passDeadline, watchdog, warnings, notes }
+  return { supervised, ended, pid: await pidIn(join(directory, 'pid')), lease, passDeadline, watchdog, warnings }
 }
 
 /** Blocks the event loop, as a suspension does. */
@@ -170,26 +168,57 @@ for (const [lingerMs, limit] of [
   [60_000, 'for up to 1m00s'],
   [Infinity, 'until they exit'],
 ] as const)
-  t.test(`after one second, a terminal shows the leftover processes that keep the lock ${limit}`, async (t) => {
+  t.test(`after ten seconds, a warning names the leftover processes that keep the lock ${limit}`, async (t) => {
     const frozen = systemClock.now()
     let passedMs = 0
     t.capture(systemClock, 'now', () => ({ monotonicMs: frozen.monotonicMs + passedMs, sinceBootMs: null }))
     const script = `sh -c 'echo $$ >pid; exec sleep 1000' & until grep -qx sleep /proc/$!/comm; do :; done`
     const scans = t.capture(ProcessTree.prototype, 'scan', ProcessTree.prototype.scan)
-    const { ended, pid, warnings, notes } = await supervise(t, script, { lingerMs })
+    const { ended, pid, warnings } = await supervise(t, script, { lingerMs })
     await until('the wait has started, which follows the scan at the exit', async () => scans.calls.length > 1)
-    const notesAt = async (ms: number): Promise<readonly string[]> => {
+    const warningsAt = async (ms: number): Promise<readonly string[]> => {
       passedMs = ms
       scans.args()
       await until('run has looked for processes again', async () => scans.args().length > 0)
-      return notes
+      return warnings
     }
-    t.same(await notesAt(990), [])
-    const message = `waiting for leftover processes: sleep (pid ${pid}). They keep the lock ${limit}; --linger 0 stops them at once`
-    t.same(await notesAt(1010), [message])
+    t.same(await warningsAt(9990), [])
+    const message = `waiting for leftover processes: sleep (pid ${pid}). They keep the lock ${limit}. If their work need not finish, end them in the command, or limit the wait with --linger`
+    t.same(await warningsAt(10_010), [message])
     process.kill(pid, 'SIGKILL')
-    t.same([await ended, notes, warnings], [{ kind: 'ended', code: 0 }, [message], []])
+    t.same([await ended, warnings], [{ kind: 'ended', code: 0 }, [message]])
   })
+
+t.test('a command has lost its lock if the watchdog killed its leftover while run was suspended', async (t) => {
+  const directory = temporaryDirectory(t)
+  const script = `sleep 1000 & echo $! >leftover; ${idle}`
+  const { ended, pid, passDeadline } = await supervise(t, script, { directory, lingerMs: Infinity })
+  const leftover = await pidIn(join(directory, 'leftover'))
+  process.kill(pid, 'SIGUSR1')
+  blockUntilDead(pid)
+  passDeadline()
+  blockUntilDead(leftover)
+  t.same(await ended, { kind: 'lost' })
+})
+
+t.test('a loss after the limit on lingering leaves the result of the command', async (t) => {
+  const stop = new AbortController()
+  const script = `trap '' TERM; sleep 1000 & echo $! >pid`
+  const { ended, warnings } = await supervise(t, script, { graceMs: 30_000, signal: stop.signal })
+  await until('the leftover has got SIGTERM', async () => warnings.length > 0)
+  stop.abort(new HoldfastError('lock_lost', 'the lock was broken'))
+  t.same(await ended, { kind: 'ended', code: 0 })
+})
+
+t.test('a reload signal does not end the leftover processes', async (t) => {
+  const { supervised, ended, pid } = await supervise(t, 'sleep 1000 & echo $! >pid', { lingerMs: Infinity })
+  await until('the command has exited', async () => supervised.isPastExit)
+  const sent = t.capture(process, 'kill', process.kill.bind(process))
+  supervised.deliver('SIGUSR1')
+  t.notOk(sent.args().some(([, signal]) => signal === 'SIGUSR1'))
+  process.kill(pid, 'SIGKILL')
+  t.same(await ended, { kind: 'ended', code: 0 })
+})
 
 t.test('commands that wait for leftover processes let the event loop turn between their scans', async (t) => {
   const script = 'sleep 1000 & echo $$ >pid'

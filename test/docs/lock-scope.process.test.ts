@@ -150,17 +150,17 @@ t.test('after `await using`, a promise that is returned is covered only if it is
   t.equal(await deposit({ isAwaited: true }), 1)
 })
 
-t.test('a run is done although its background child is stopped, unless the script waits for it', async (t) => {
+t.test('a run is done although its background child fails, unless the script waits for it', async (t) => {
   const cluster = await startCluster(t, 'real')
   const cwd = temporaryDirectory(t)
   const env = { ...environmentFor(cluster.endpoints.join()), PATH: pathWithCli(cwd) }
   const run = (job: string, script: string) =>
-    promisify(execFile)('holdfast', ['run', '--once', 'first', '--linger', '0', job, '--', 'sh', '-c', script], {
+    promisify(execFile)('holdfast', ['run', '--once', 'first', job, '--', 'sh', '-c', script], {
       cwd,
       env,
     })
-  await run('abandoned', '(sleep 600; touch uploaded) &')
-  t.notOk(existsSync(join(cwd, 'uploaded')))
+  await run('abandoned', '(touch attempted; exit 3) &')
+  t.ok(existsSync(join(cwd, 'attempted')))
   t.match(await cluster.client().runs('abandoned'), [{ state: 'done' }])
   const uploads = '(touch uploaded; exit 3) & first=$!; true & for pid in $first $!; do wait "$pid" || exit; done'
   await t.rejects(run('awaited', uploads), { code: 3 })

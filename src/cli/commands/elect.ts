@@ -35,7 +35,7 @@ import { watchHolder } from './watch.ts'
 interface ElectFlags extends ConnectionFlags {
   readonly ttl: number
   readonly grace?: number
-  readonly linger: number
+  readonly linger?: number
   readonly forwardReload: boolean
   readonly owner?: string
   readonly value?: string
@@ -60,7 +60,7 @@ export function addElect(program: Command): void {
     .argument('[command...]', 'command to run and its arguments, after --')
     .addOption(ttlOption())
     .addOption(graceOption())
-    .addOption(lingerOption('0'))
+    .addOption(lingerOption({ isService: true }))
     .addOption(forwardReloadOption())
     .addOption(ownerOption())
     .addOption(new Option('--value <text>', 'value to publish while leader, such as an address').argParser(plainText))
@@ -97,6 +97,7 @@ async function elect(cluster: Cluster, name: string, command: readonly string[],
       ttlMs: flags.ttl,
       graceMs: flags.grace,
       lingerMs: flags.linger,
+      isService: true,
       forwardsReload: flags.forwardReload,
       output,
     })

@@ -50,7 +50,7 @@ export interface RunFlags extends ConnectionFlags, ModeFlags, OnceFlags, HoldLim
   readonly skipsIfPaused?: boolean
   readonly minHold: number
   readonly grace?: number
-  readonly linger: number
+  readonly linger?: number
   readonly forwardReload: boolean
   readonly owner?: string
   readonly conflictCode: number
@@ -78,7 +78,7 @@ export function addRun(program: Command): void {
     .addOption(waitOption('10s'))
     .addOption(minHoldOption())
     .addOption(graceOption())
-    .addOption(lingerOption('10s'))
+    .addOption(lingerOption({ isService: false }))
     .addOption(forwardReloadOption())
     .addOption(ownerOption())
     .addOption(
@@ -130,10 +130,13 @@ Signals:
   got that signal, and it is SIGINT, SIGTERM or SIGHUP, it releases the lock and
   ends by the signal instead. Shells report 128 + n in both cases.
 
-  When the command exits, its remaining descendants have --linger to finish.
-  They then get SIGTERM, and SIGKILL after --grace, and the lock is released.
   If the lock is revoked, the command gets SIGTERM immediately and SIGKILL after
   --grace, and the lock is released as soon as the command has exited.
+
+  When the command exits, its remaining descendants keep the lock until they
+  have exited too. A signal, the loss of the lock or the end of --linger stops
+  them with SIGTERM, and SIGKILL after --grace. In the first two cases, holdfast
+  fails even if the command exited with 0.
 
 Run-once jobs:
   With --once, the run is complete when the command exits with 0 on one host.

@@ -40,16 +40,21 @@ import { commandAfterDashes, prepare, releaseAsDone } from '../supervise/under-l
 interface ServiceFlags extends HoldLimitFlags {
   readonly ttl: number
   readonly grace?: number
-  readonly linger: number
+  readonly linger?: number
   readonly forwardReload: boolean
   readonly owner?: string
   readonly retryDelay?: number
-  /** Only `schedule` has this flag, because the command of a partition never finishes. */
-  readonly drain?: number
+}
+
+/** How `schedule` and `work` differ in their supervision. */
+interface Supervision {
+  readonly isService: boolean
+  readonly drainMs: number
 }
 
 interface ScheduleFlags extends ServiceFlags {
   readonly timeZone?: string
+  readonly drain?: number
   readonly catchUp?: number
   readonly jitter?: number
   readonly startDeadline?: number
@@ -109,7 +114,7 @@ export function addSchedule(program: Command): void {
       'backoff after a failed attempt; doubles each time (default: 15s)',
       duration({ maxMs: ttlMaxMs }),
     )
-  addServiceFlags(command, '10s').addHelpText('after', scheduleDetails + commonDetails)
+  addServiceFlags(command, { isService: false }).addHelpText('after', scheduleDetails + commonDetails)
   withCluster(command, schedule)
 }
 
@@ -142,7 +147,7 @@ export function addWork(program: Command): void {
       'run time after which earlier failures of a command no longer count (default: 3m)',
       duration({ minMs: 1 }),
     )
-  addServiceFlags(command, '0').addHelpText('after', workDetails + commonDetails)
+  addServiceFlags(command, { isService: true }).addHelpText('after', workDetails + commonDetails)
   withCluster(command, work)
 }
 
@@ -153,9 +158,9 @@ function addNames(text: string, earlier: readonly string[] = []): readonly strin
   return [...earlier, ...names.filter((name) => !earlier.includes(name))]
 }
 
-function addServiceFlags(command: Command, linger: string): Command {
+function addServiceFlags(command: Command, kind: { readonly isService: boolean }): Command {
   command.argument('<command...>', 'command to run and its arguments, after --')
-  const supervision = [ttlOption(), graceOption(), lingerOption(linger), forwardReloadOption()]
+  const supervision = [ttlOption(), graceOption(), lingerOption(kind), forwardReloadOption()]
   for (const option of [...supervision, ownerOption(), ...holdLimitOptions()]) command.addOption(option)
   return command
 }
@@ -200,7 +205,11 @@ async function schedule(
       'usage',
       "expected a name and a cron expression in quotes before --, as in: holdfast schedule NAME '0 2 * * *' -- ls. Nothing was started",
     )
-  const { client, runner, options } = await openService(cluster, name, words, flags)
+  const { client, runner, options } = await openService(cluster, name, words, {
+    ...flags,
+    isService: false,
+    drainMs: flags.drain ?? 0,
+  })
   const execute = async (lock: ClientLock, subject: string): Promise<void> => {
     if ((await runner.execute({ lock, subject })) === 'expiring')
       throw new Error('the command was stopped because the lock was being lost')
@@ -244,7 +253,12 @@ async function work(cluster: Cluster, group: string, words: readonly string[], f
       'usage',
       'expected a group, and no other argument, before --, as in: holdfast work GROUP --names eu,us -- ls. Nothing was started',
     )
-  const { client, runner, options } = await openService(cluster, group, words, flags)
+  // The command of a partition never finishes, so there is nothing to drain.
+  const { client, runner, options } = await openService(cluster, group, words, {
+    ...flags,
+    isService: true,
+    drainMs: 0,
+  })
   const execute = (lock: ClientLock, partition: string): Promise<unknown> =>
     runner.execute({ lock, subject: `partition ${partition}`, variables: { HOLDFAST_PARTITION: partition } })
   const worker = withFlagNames(() =>
@@ -277,13 +291,19 @@ function isMiscounted(words: readonly string[]): boolean {
   return dashes !== -1 && words.length !== process.argv.length - dashes - 1
 }
 
-async function openService(cluster: Cluster, name: string, words: readonly string[], flags: ServiceFlags) {
+async function openService(
+  cluster: Cluster,
+  name: string,
+  words: readonly string[],
+  flags: ServiceFlags & Supervision,
+) {
   const { output } = cluster
+  const { isService, drainMs } = flags
   const signals = cluster.keepUntilClosed(new SignalHandler({ ignoresHangup: isUnderNohup || flags.forwardReload }))
   const { ttl: ttlMs, maxHold: maxHoldMs, grace: graceMs, linger: lingerMs, forwardReload: forwardsReload } = flags
   const command = commandAfterDashes(words)
   // A command that cannot be started or supervised must fail now, and not at its first run.
-  const prepared = await prepare({ command, ttlMs, maxHoldMs, graceMs, lingerMs, forwardsReload, output })
+  const prepared = await prepare({ command, ttlMs, maxHoldMs, graceMs, lingerMs, isService, forwardsReload, output })
   prepared.watchdog.done()
   const onTrouble = ({ kind, message }: Trouble): void => {
     if (kind !== 'paused') output.remark(printable(message))
@@ -292,7 +312,7 @@ async function openService(cluster: Cluster, name: string, words: readonly strin
   printWarningsAsRemarks(output)
   warnOfJoinedHeaders(cluster)
   const probeKey = cluster.hasKeyFile ? () => client.inspect(name) : null
-  const runner = new CommandRunner({ prepared, drainMs: flags.drain ?? 0, probeKey, signals, output })
+  const runner = new CommandRunner({ prepared, drainMs, probeKey, signals, output })
   return { client, runner, options: { ...holdLimitsOf(flags), retryMs: flags.retryDelay, signal: runner.interrupted } }
 }
 

@@ -138,13 +138,12 @@ export function graceOption(): Option {
   ).argParser(duration({ minMs: 0 }))
 }
 
-export function lingerOption(byDefault: string): Option {
+export function lingerOption({ isService }: { readonly isService: boolean }): Option {
+  const byDefault = isService ? 'forever, or 0 if the command fails' : 'forever'
   return new Option(
     '--linger <duration>',
-    'how long leftover processes may keep running under the lock after the command exits',
-  )
-    .default(durationOrForever(byDefault), byDefault)
-    .argParser(durationOrForever)
+    `how long leftover processes keep the lock after the command exits; they are then stopped, and the command's exit code stands (default: ${byDefault})`,
+  ).argParser(durationOrForever)
 }
 
 export function forwardReloadOption(): Option {

@@ -1,8 +1,8 @@
 // Supervises a child command that runs under a lock.
 //
 // The command gets SIGTERM one grace period before the lock's deadline, and its whole process tree is killed at the
-// deadline. The watchdog enforces this if this process cannot. Processes that the command leaves behind get some time to
-// finish, and are then terminated too, so that none runs once the lock is free.
+// deadline. The watchdog enforces this if this process cannot. Processes that the command leaves behind keep the lock
+// until they exit. If a loss or a signal stops them instead, their work is incomplete, so the command has not succeeded.
 //
 // A worker may stop a hundred commands at once, in the thread that renews its locks. Their signals cannot wait, so they
 // use the quick methods of the process tree. Each full scan waits for a turn of its own (turns.ts).
@@ -35,6 +35,10 @@ export interface CommandOptions extends LaunchOptions {
   readonly graceMs: number
   /** How long leftover processes may keep running after the command has exited by itself. */
   readonly lingerMs: number
+  /** Replaces `lingerMs` if the command's exit code is not 0. */
+  readonly lingerAfterFailureMs?: number | undefined
+  /** A wait for leftover processes is reported after this time. */
+  readonly quietLingerMs?: number | undefined
   /** Whether a reload signal also goes to the descendants that handle it, and not only to the main process. */
   readonly forwardsReload: boolean
   readonly warn: (message: string) => void
@@ -44,8 +48,11 @@ export interface CommandOptions extends LaunchOptions {
 }
 
 export type CommandResult =
-  /** The command exited by itself. If signal n terminated it, the code is 128 + n. */
-  | { readonly kind: 'ended'; readonly code: number }
+  /**
+   * The command exited by itself. If signal n terminated it, the code is 128 + n. So it is if the command exited with 0,
+   * but signal n stopped its leftover processes, and `leftoversStoppedBy` then names that signal.
+   */
+  | { readonly kind: 'ended'; readonly code: number; readonly leftoversStoppedBy?: NodeJS.Signals }
   /** The lock was lost. The command was terminated, unless it had not started or some processes survived SIGKILL. */
   | { readonly kind: 'lost'; readonly isUnstarted?: true; readonly hasSurvivors?: true }
 
@@ -56,9 +63,11 @@ const sameDeadlineMs = 20
  * this time it is left to the watchdog.
  */
 const killingMaxMs = 10_000
-/** A wait for lingering or for killed processes is reported after this time, and then continues with fewer scans. */
-const quietLingerMs = 1000
+/** Waits for lingering and for killed processes are reported after these times. Cron mails any output. */
+const defaultQuietLingerMs = 10_000
 const quietKillingMs = 2000
+/** A wait that has lasted this long continues with fewer scans. */
+const slowWaitMs = 1000
 const slowScanEveryMs = 200
 const namesMax = 10
 /** Servers use these signals to reload or to reopen their logs. By default, they end a process. */
@@ -97,8 +106,13 @@ export class SupervisedCommand {
   #isKilled = false
   /** Whether the command seems to have left nothing to kill. Its deadline can still pass while `#exitScan` waits. */
   #hasEndedInTime = false
-  #isInterrupted = false
+  /** The first signal that has asked this process not to wait for leftover processes. */
+  #interruption: NodeJS.Signals | null = null
   #isPastExit = false
+  /** Whether the first scan after the command's exit found that processes may remain. */
+  #hadLeftovers = false
+  /** Whether leftover processes have been sent a signal to stop them. */
+  #hasStoppedLeftovers = false
   #resolveExit: () => void = () => {}
   /** The first scan after the exit of the main process. Null until that exit. */
   #exitScan: Promise<void> | null = null
@@ -143,7 +157,7 @@ export class SupervisedCommand {
   async end(): Promise<CommandResult> {
     using _groupSignals = this.#groupSignals
     await this.#trackUntilExit()
-    // Decide the result before the leftover processes have ended, because the lock may be lost meanwhile.
+    // A later loss of the lock does not concern the main process, so decide its result now.
     const isLost = this.isLosingLock
     const { exitCode, signalCode: signal } = this.#child
     // After a suspension, the exit can precede the overdue timer, or follow a renewal that the watchdog got too late.
@@ -151,8 +165,10 @@ export class SupervisedCommand {
     await this.#groupSignals?.catchUp()
     this.#isPastExit = true
     await this.#exitScan
-    if (!isLost && signal === null && !this.#isInterrupted) await this.#linger()
+    const mayLinger = !isLost && signal === null && this.#interruption === null
+    const wait = mayLinger ? await this.#linger() : 'ended'
     // A signal to the group may have just reached the leftovers.
+    if (this.#hadLeftovers) await this.#groupSignals?.catchUp()
     if (!this.#isGone) await this.#groupSignals?.reported
     await this.#terminateLeftovers()
     await this.#killLeftovers()
@@ -160,8 +176,22 @@ export class SupervisedCommand {
     this.#options.lock.signal.removeEventListener('abort', this.#check)
     if (!this.#isGone) return { kind: 'lost', hasSurvivors: true }
     this.#options.watchdog.done()
-    if (!(isLost || (await wasKilled)))
-      return { kind: 'ended', code: signal === null ? (exitCode ?? 1) : signalCode(signal) }
+    if (isLost || (await wasKilled)) return this.#lost()
+    const code = signal === null ? (exitCode ?? 1) : signalCode(signal)
+    // With a limit on lingering, the user has declared that the result does not depend on the remaining processes.
+    if (code !== 0 || wait === 'limit reached') return { kind: 'ended', code }
+    return await this.#resultOfLeftovers()
+  }
+
+  /** The result of a command whose main process has succeeded. */
+  async #resultOfLeftovers(): Promise<CommandResult> {
+    if (await this.#options.watchdog.hasKilledProcesses()) return this.#lost()
+    if (!this.#hasStoppedLeftovers) return { kind: 'ended', code: 0 }
+    if (this.isLosingLock || this.#interruption === null) return this.#lost()
+    return { kind: 'ended', code: signalCode(this.#interruption), leftoversStoppedBy: this.#interruption }
+  }
+
+  #lost(): CommandResult {
     if (this.#tree.mayBeIncomplete)
       this.#options.warn(
         '/proc hid a process of the command, whose children may still be running. To stop them too, use `setsid --wait holdfast ...`',
@@ -169,9 +199,16 @@ export class SupervisedCommand {
     return { kind: 'lost' }
   }
 
+  /** Delivers a signal that asks this process to stop. */
+  interrupt(signal: NodeJS.Signals): void {
+    // A command may handle Ctrl-C or SIGHUP and carry on, as a REPL or a server does. Its later exit is then a normal one.
+    if (signal === 'SIGTERM' || this.#isPastExit) this.#interruption ??= signal
+    // The leftovers may have got the signal too, and ended before this process could see them again.
+    if (this.#isPastExit) this.#hasStoppedLeftovers ||= this.#hadLeftovers || this.#tree.quickScan().length > 0
+    this.deliver(signal)
+  }
+
   deliver(signal: NodeJS.Signals): void {
-    // A command may handle Ctrl-C and carry on, as a REPL does. Its later exit is then a normal one.
-    if (signal === 'SIGTERM' || (this.#isPastExit && signal === 'SIGINT')) this.#isInterrupted = true
     if (this.#groupSignals !== null) {
       this.#tree.track()
       this.#groupSignals.examine(signal)
@@ -194,6 +231,7 @@ export class SupervisedCommand {
     this.#hasEndedInTime = isGroupEmpty && !this.#isKilled && this.#child.signalCode !== 'SIGKILL'
     await awaitTurn()
     this.#tree.leaderReaped()
+    this.#hadLeftovers = !this.#tree.isGone
     this.#hasEndedInTime &&= this.#tree.isGone
     this.#options.watchdog.sendReaped()
   }
@@ -214,27 +252,29 @@ export class SupervisedCommand {
       if (signal === 'SIGTERM' || (signal === 'SIGINT' && catches(member, signal))) this.#stopping.add(member.pid)
     const due = all.filter((member) => member.group !== shared || !(hasReachedGroup || this.#tree.isNested(member)))
     const main = due.find(({ pid }) => pid === this.#leader.pid)
-    if (main !== undefined && reloadSignals.includes(signal) && mayCatch(main, signal)) this.#reload(main, due, signal)
+    const survivesReload = main === undefined ? this.#hasExited && this.#interruption === null : mayCatch(main, signal)
+    if (reloadSignals.includes(signal) && survivesReload) this.#reload(main, due, signal)
     else this.#tree.signal(due, signal)
   }
 
   /**
    * A handler in a descendant may reload, or may clean up and exit, and nothing tells which. Killing work is worse than
-   * missing a reload, so only the main process gets the signal unless the user asks for more.
+   * missing a reload, so only the main process gets the signal unless the user asks for more. After that process
+   * has exited, the same holds for its leftovers.
    */
-  #reload(main: Member, members: readonly Member[], signal: NodeJS.Signals): void {
+  #reload(main: Member | undefined, members: readonly Member[], signal: NodeJS.Signals): void {
     const { forwardsReload, warn } = this.#options
     const others = members.filter((member) => member !== main && mayCatch(member, signal))
     const forwarded = others.filter((member) => forwardsReload && catches(member, signal))
-    for (const { pid } of [main, ...forwarded]) sendSignal(pid, signal)
+    if (main !== undefined) sendSignal(main.pid, signal)
+    for (const { pid } of forwarded) sendSignal(pid, signal)
     const withheld = others.filter((member) => !forwarded.includes(member))
     if (withheld.length === 0) return
     const advice = withheld.every(({ isHidden }) => isHidden)
       ? '/proc hides their handlers, so the command must pass the signal on'
       : 'Use --forward-reload if they need it and the command does not pass it on'
-    warn(
-      `sent ${signal} to the command, but not to these processes, which it might end: ${namesOf(withheld)}. ${advice}`,
-    )
+    const action = main === undefined ? `did not send ${signal}` : `sent ${signal} to the command, but not`
+    warn(`${action} to these processes, which it might end: ${namesOf(withheld)}. ${advice}`)
   }
 
   readonly #check = (): void => {
@@ -262,7 +302,7 @@ export class SupervisedCommand {
     // At a terminal there is only one command, and it has no group of its own that would catch a missed process.
     const killed = this.#groupSignals === null ? this.#tree.quickKill() : this.#tree.kill()
     this.#hasEndedInTime &&= killed.length === 0
-    this.#nameLeftovers(killed, 'SIGKILL')
+    this.#reportStopped(killed, 'SIGKILL')
     this.#resolveExit()
   }
 
@@ -296,21 +336,27 @@ export class SupervisedCommand {
     // A stopped process does not handle SIGTERM until it is resumed.
     if (due.length > 0) this.#tree.signal(members, 'SIGCONT')
     for (const { pid } of due) this.#stopping.add(pid)
-    this.#nameLeftovers(due, 'SIGTERM')
+    this.#reportStopped(due, 'SIGTERM')
   }
 
   /** Lets leftover processes finish under the lock, such as the compressor in `tee >(xz >file)`. */
-  async #linger(): Promise<void> {
-    const { lingerMs, inform } = this.#options
+  async #linger(): Promise<'ended' | 'limit reached'> {
+    const { lingerAfterFailureMs = this.#options.lingerMs, quietLingerMs, inform, warn } = this.#options
+    const lingerMs = this.exitCode === 0 ? this.#options.lingerMs : lingerAfterFailureMs
     const daemons = this.#tree.disownDaemons()
     if (daemons.length > 0) inform(`the command left daemons that keep running without the lock: ${namesOf(daemons)}`)
     this.#stopping.clear()
     const limit = lingerMs === Infinity ? 'until they exit' : `for up to ${durationText(lingerMs)}`
-    await this.#waitWhile((waitedMs) => waitedMs < lingerMs && !this.isLosingLock && !this.#isInterrupted, {
-      afterMs: quietLingerMs,
+    const mustStop = (): boolean => this.isLosingLock || this.#interruption !== null
+    await this.#waitWhile((waitedMs) => waitedMs < lingerMs && !mustStop(), {
+      afterMs: quietLingerMs ?? defaultQuietLingerMs,
       report: (names) =>
-        inform(`waiting for leftover processes: ${names}. They keep the lock ${limit}; --linger 0 stops them at once`),
+        warn(
+          `waiting for leftover processes: ${names}. They keep the lock ${limit}. ` +
+            'If their work need not finish, end them in the command, or limit the wait with --linger',
+        ),
     })
+    return this.#isGone || mustStop() ? 'ended' : 'limit reached'
   }
 
   #terminateLeftovers(): Promise<void> {
@@ -324,10 +370,11 @@ export class SupervisedCommand {
   /** Keeps the lock for as long as it can while a process survives SIGKILL, as that of another user does. */
   async #killLeftovers(): Promise<void> {
     const { lock, warn } = this.#options
-    if (!this.#isGone && !this.#isKilled) this.#nameLeftovers(this.#tree.kill(), 'SIGKILL')
+    if (!this.#isGone && !this.#isKilled) this.#reportStopped(this.#tree.kill(), 'SIGKILL')
     let heldForMs = 0
     await this.#waitWhile(
-      (waitedMs) => {
+      (waitedMs, members) => {
+        if (members.length > 0) this.#hasStoppedLeftovers = true
         this.#tree.kill()
         if (lock.remainingMs() > 0) heldForMs = waitedMs
         return waitedMs < heldForMs + killingMaxMs
@@ -350,25 +397,25 @@ export class SupervisedCommand {
     // Usually the scan at the command's exit has already shown that nothing is left.
     if (!this.#isGone) await awaitTurn()
     const from = systemClock.now()
-    let isSlow = false
+    let isReported = false
     while (!this.#isGone) {
       const members = this.#tree.scan()
       const waitedMs = elapsedMs({ from, to: systemClock.now() })
       if (this.#isGone || !step(waitedMs, members)) return
-      if (!isSlow && waitedMs >= (slow?.afterMs ?? quietKillingMs) && members.length > 0) {
-        isSlow = true
-        slow?.report(namesOf(members))
+      if (slow !== undefined && !isReported && waitedMs >= slow.afterMs && members.length > 0) {
+        isReported = true
+        slow.report(namesOf(members))
       }
-      await sleep(isSlow && members.length > 0 ? slowScanEveryMs : scanEveryMs)
+      await sleep(waitedMs >= slowWaitMs && members.length > 0 ? slowScanEveryMs : scanEveryMs)
       await awaitTurn()
     }
   }
 
-  #nameLeftovers(members: readonly Member[], signal: NodeJS.Signals): void {
-    if (this.#hasExited && members.length > 0)
-      this.#options.warn(
-        `sent ${signal} to leftover processes, whose work may be incomplete (see --linger): ${namesOf(members)}`,
-      )
+  /** Records and names the signaled processes, if they are leftovers. */
+  #reportStopped(members: readonly Member[], signal: NodeJS.Signals): void {
+    if (!this.#hasExited || members.length === 0) return
+    this.#hasStoppedLeftovers = true
+    this.#options.warn(`sent ${signal} to leftover processes, whose work may be incomplete: ${namesOf(members)}`)
   }
 }
 

@@ -25,6 +25,7 @@ export interface PreparedCommand {
   readonly command: readonly string[]
   readonly graceMs: number
   readonly lingerMs: number
+  readonly lingerAfterFailureMs: number
   readonly forwardsReload: boolean
   readonly mark: string
   readonly watchdog: WatchdogLink
@@ -44,6 +45,8 @@ export interface UnderLockOptions {
 /** How long to wait for the cluster to confirm the release. It is short because it delays the process exit. */
 const releaseMaxMs = 5000
 const renewalPollMs = 10
+/** A user at a terminal is told sooner than a log why the command's exit has not ended `run`. */
+const terminalQuietLingerMs = 1000
 
 /**
  * Returns the command after `--`, which is required so that the command's flags are not parsed as ours. Also detects a
@@ -69,11 +72,15 @@ export async function prepare(options: {
   readonly ttlMs: number
   readonly maxHoldMs?: number | undefined
   readonly graceMs: number | undefined
-  readonly lingerMs: number
+  readonly lingerMs: number | undefined
+  /** Whether the command is meant to keep running, as that of a leader or a partition is. */
+  readonly isService?: boolean
   readonly forwardsReload: boolean
   readonly output: Output
 }): Promise<PreparedCommand> {
-  const { command, output, lingerMs, forwardsReload, maxHoldMs = Infinity } = options
+  const { command, output, lingerMs = Infinity, forwardsReload, maxHoldMs = Infinity } = options
+  // The orphans of a crashed service must not keep it from being replaced. Its failure is reported in any case.
+  const lingerAfterFailureMs = options.lingerMs ?? (options.isService === true ? 0 : Infinity)
   if ((options.graceMs ?? 0) > maxHoldMs / 2)
     throw new Failure('usage', '--grace must be at most half of --max-hold. Nothing was started')
   const ttlMs = Math.min(options.ttlMs, maxHoldMs)
@@ -85,7 +92,8 @@ export async function prepare(options: {
     )
   requireExecutable(command[0] ?? '')
   try {
-    return { command, graceMs, lingerMs, forwardsReload, ...(await startWatchdog((message) => output.remark(message))) }
+    const guard = await startWatchdog((message) => output.remark(message))
+    return { command, graceMs, lingerMs, lingerAfterFailureMs, forwardsReload, ...guard }
   } catch (error) {
     throw new Failure('cannot_run', `cannot start the watchdog process: ${String(error)}. The lock was not acquired`)
   }
@@ -140,19 +148,22 @@ export async function runUnderLock({
   }
   const warn = (message: string): void => output.remark(message)
   const inform = isatty(2) ? warn : (): void => {}
+  const quietLingerMs = isatty(2) ? terminalQuietLingerMs : undefined
   using _zombies = warnOfZombies(warn)
   const sharedSession = terminalSession()
   if (sharedSession !== null) signals.restoreJobControl()
   let supervised: SupervisedCommand
   try {
-    supervised = await startSupervised({ ...prepared, lock, sharedSession, warn, inform })
+    supervised = await startSupervised({ ...prepared, lock, sharedSession, quietLingerMs, warn, inform })
   } catch (error) {
     prepared.watchdog.done()
     await release(lock, reportOf(`the command could not be started: ${String(error)}`, null), output)
     throw startFailure(prepared.command[0] ?? '', error)
   }
   const { end, stop } = await forwardSignals(supervised, signals)
-  if (stop === 'SIGHUP' && end.kind === 'ended' && end.code === signalCode(stop))
+  if (end.kind === 'ended' && end.leftoversStoppedBy !== undefined)
+    warn(`the command exited with 0, but ${end.leftoversStoppedBy} stopped its leftover processes, so it has failed`)
+  else if (stop === 'SIGHUP' && end.kind === 'ended' && end.code === signalCode(stop))
     warn('the command was ended by SIGHUP. To outlive the terminal, use `setsid holdfast ...`')
   const isRun = (lock.run ?? null) !== null
   const report = reportOf(end.kind === 'ended' && end.code !== 0 ? `exit code ${end.code}` : null, stopOf(end, stop))
@@ -185,8 +196,8 @@ function isLost(lock: HeldLock): boolean {
 }
 
 /**
- * Forwards signals until the command has ended. Returns its result, and the first termination signal that it got. A
- * request to stop that the command's own exit code cannot reflect aborts `signals.ended`.
+ * Forwards signals until the command has ended. Returns its result, and the first termination signal that
+ * reached it or stopped its leftovers. A request to stop that the command's own exit code cannot reflect aborts `signals.ended`.
  */
 async function forwardSignals(
   supervised: SupervisedCommand,
@@ -194,11 +205,10 @@ async function forwardSignals(
 ): Promise<{ readonly end: CommandResult; readonly stop: NodeJS.Signals | undefined }> {
   const stops: NodeJS.Signals[] = []
   const deliver = (signal: NodeJS.Signals): void => {
-    if (signals.isTermination(signal)) {
-      if (!supervised.isPastExit) stops.push(signal)
-      if (supervised.isPastExit || supervised.isLosingLock) signals.end(signal)
-    }
-    supervised.deliver(signal)
+    if (!signals.isTermination(signal)) return supervised.deliver(signal)
+    if (!supervised.isPastExit) stops.push(signal)
+    if (supervised.isPastExit || supervised.isLosingLock) signals.end(signal)
+    supervised.interrupt(signal)
   }
   signals.deliverTo(deliver)
   const end = await supervised.end()
@@ -206,7 +216,7 @@ async function forwardSignals(
   // A SIGHUP that the command survived was a request to reload.
   const request = stops.find((signal) => signal !== 'SIGHUP')
   if (end.kind === 'lost' && request !== undefined) signals.end(request)
-  return { end, stop: stops[0] }
+  return { end, stop: stops[0] ?? (end.kind === 'ended' ? end.leftoversStoppedBy : undefined) }
 }
 
 function stopOf(end: CommandResult, signal: NodeJS.Signals | undefined): StopRequest | null {

@@ -8,7 +8,7 @@ import { monitorLiveness } from '../../client/shared/liveness.ts'
 import { isSystemError } from '../output/output.ts'
 import type { Deadline } from './deadline.ts'
 import type { Leader, TrackedProcess } from './process-tree.ts'
-import { killReport, signalReport, writeMessage } from './watchdog-messages.ts'
+import { killReport, signalReport, victimReport, writeMessage } from './watchdog-messages.ts'
 import type { WatchdogMessage } from './watchdog-messages.ts'
 import { takeWatchdog } from './watchdog-process.ts'
 
@@ -26,6 +26,7 @@ export class WatchdogLink {
   #replacements = 0
   #isDone = false
   #hasKilled = false
+  #hasKilledProcesses = false
   #wasSignaled = false
 
   private constructor(mark: string, warn: (message: string) => void) {
@@ -67,10 +68,15 @@ export class WatchdogLink {
     return this.#hasKilled
   }
 
+  /** Like `hasKilled`, but false if all processes had already exited. It may wait for the watchdog's exit, so call `done` first. */
+  async hasKilledProcesses(): Promise<boolean> {
+    if (await this.hasKilled()) await this.#lastOutput()
+    return this.#hasKilledProcesses
+  }
+
   /** Whether the watchdog has received a termination signal. It waits for the watchdog's exit, so call `done` first. */
   async wasSignaled(): Promise<boolean> {
-    const { stdout } = this.#process
-    if (stdout) await finished(stdout, { writable: false, signal: AbortSignal.timeout(exitMaxMs) }).catch(() => {})
+    await this.#lastOutput()
     return this.#wasSignaled
   }
 
@@ -101,6 +107,11 @@ export class WatchdogLink {
     this.#isDone = true
     this.#send({ kind: 'done' })
     this.#process.stdin?.end()
+  }
+
+  async #lastOutput(): Promise<void> {
+    const { stdout } = this.#process
+    if (stdout) await finished(stdout, { writable: false, signal: AbortSignal.timeout(exitMaxMs) }).catch(() => {})
   }
 
   #send(message: WatchdogMessage): void {
@@ -144,6 +155,7 @@ export class WatchdogLink {
     watchdog.stdout?.on('data', (output: Buffer) => {
       responses++
       this.#hasKilled ||= output.includes(killReport)
+      this.#hasKilledProcesses ||= output.includes(victimReport)
       this.#wasSignaled ||= output.includes(signalReport)
     })
     watchdog.once('error', (error) => replace(`failed (${error.message})`))

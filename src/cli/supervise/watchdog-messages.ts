@@ -23,6 +23,8 @@ export type WatchdogMessage =
 
 /** What the watchdog writes back before it kills the command at a deadline. */
 export const killReport = 'killing\n'
+/** What the watchdog writes back after that, if any process of the command was still running. */
+export const victimReport = 'killed\n'
 /** What the watchdog writes back when it receives a termination signal. */
 export const signalReport = 'signaled\n'
 

@@ -9,7 +9,7 @@ import { elapsedMs, systemClock } from '../../client/shared/clock.ts'
 import { dueAction, remainingOf } from './deadline.ts'
 import type { Deadline } from './deadline.ts'
 import { ProcessTree, scanEveryMs, trackEveryMs, watchdogTitle } from './process-tree.ts'
-import { killReport, readMessage, signalReport } from './watchdog-messages.ts'
+import { killReport, readMessage, signalReport, victimReport } from './watchdog-messages.ts'
 import type { WatchdogMessage } from './watchdog-messages.ts'
 
 /**
@@ -29,6 +29,7 @@ let deadline: Deadline | null = null
 let command: 'not started' | 'starting' | 'started' | 'reaped' = 'not started'
 let isRunGone = false
 let isKilling = false
+let hasReportedVictims = false
 let timer: NodeJS.Timeout | null = null
 /** Null while the polling is left to `run`. */
 let tracking: NodeJS.Timeout | null = null
@@ -129,7 +130,11 @@ function kill(): void {
   isKilling = true
   const since = systemClock.now()
   const again = (): void => {
-    tree?.kill()
+    const victims = tree?.kill() ?? []
+    if (victims.length > 0 && !hasReportedVictims) {
+      hasReportedVictims = true
+      process.stdout.write(victimReport)
+    }
     // Once `run` is gone, init reaps the command, and its pid may be reused.
     if (isRunGone) tree?.leaderReaped()
     const isTooLong = elapsedMs({ from: since, to: systemClock.now() }) > killingMaxMs

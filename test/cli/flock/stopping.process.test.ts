@@ -110,7 +110,7 @@ for (const hasTerminal of [false, true]) {
     `Ctrl-C ${where} ends the wait for leftover processes, and stops the script`,
     { buffered: true },
     async (t) => {
-      const text = `FLAGS='--linger forever' lock a sh -c 'trap "" INT; await finish & echo $$ >command'; echo continued`
+      const text = `lock a sh -c 'trap "" INT; await finish & echo $$ >command'; echo continued`
       const script = new Script(t, setting, text)
       const command = await script.pidIn('command')
       await until('run has reaped the command', async () => !existsSync(`/proc/${command}`))
@@ -118,7 +118,10 @@ for (const hasTerminal of [false, true]) {
       if (hasTerminal) await script.process.waitForOutput('for leftover processes')
       script.interrupt()
       t.equal(await script.outcome(), 'exit 130')
-      t.match(script.process.out + script.process.err, /sent SIGTERM to leftover processes/)
+      t.match(
+        script.process.out + script.process.err,
+        /sent SIGTERM to leftover processes.*SIGINT stopped its leftover/s,
+      )
     },
   )
 
