@@ -48,7 +48,7 @@ def ending_of_script(script, *, at_terminal):
 
 
 def duration(action):
-    """The limit is far above a stall, and below the defaults of --linger and --wait and the TTLs of the scenarios."""
+    """The limit is far above a stall, and below the default of --wait, the life of a leftover process and the TTLs of the scenarios."""
     began = time.monotonic()
     action()
     return "under 8 s" if time.monotonic() - began < 8 else "8 s or more"
@@ -79,9 +79,12 @@ def interrupt(line, number, script="exec perl -le '$| = 1; print $$; sleep 60'")
     return {"handover": waited, "isRunning": is_running(process.first_line), "ending": ending(process.wait())}
 
 
-def leave_behind(line, leftover):
-    """Runs a script that exits with 3 while a process is still running in its background."""
-    process = start(line, "sh", "-c", f"{leftover} & echo $!; exit 3")
+def leave_behind(line, leftover, code=3):
+    """Runs a script that exits while a process is still running in its background, which is ended after 15 seconds."""
+    process = start(line, "sh", "-c", f"{leftover} & echo $!; exit {code}")
+    end = threading.Timer(15, lambda: is_running(process.first_line) and os.kill(int(process.first_line), signal.SIGTERM))
+    end.daemon = True
+    end.start()
     waited = handover(line.split()[1])
     return {"handover": waited, "isRunning": is_running(process.first_line), "ending": ending(process.wait())}
 
