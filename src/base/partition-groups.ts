@@ -11,6 +11,11 @@ export function partitionPrefixOf(group: string): string {
   return `${group}/partitions/`
 }
 
+/** A name that no lock can have, and that only a pause of all the group's partitions covers. */
+export function anyPartitionOf(group: string): string {
+  return `${partitionPrefixOf(group)}\0`
+}
+
 export function memberLockOf(group: string, session: string): string {
   return `${group}/workers/${session}`
 }

@@ -1,9 +1,11 @@
-// Describes a pause in the same words in the errors of a node, the client and the command line, and reads its scope.
+// Describes a pause in the same words in the errors of a node, the client and the command line.
 
 /** An operator's pause, during which the cluster makes no new grant for a lock or a prefix. */
 export interface Pause {
-  /** The lock name or the prefix that is paused. */
+  /** The lock name or the prefix that is paused. A lock name that ends in `*` or `/` is followed by ` (exact)`. */
   readonly scope: string
+  /** Set only for the pause of one lock whose name ends in `*` or `/`: that name. */
+  readonly lock?: string | undefined
   /** The reason that the operator gave. */
   readonly reason: string | null
   /** Who paused the scope, as the operator stated it. */
@@ -29,9 +31,4 @@ export function describePause({ reason, owner, identity, endsAt }: DescribedPaus
   const who = identity !== null && label !== null ? `${identity} (${label})` : (identity ?? label)
   const until = endsAt === null ? 'it is resumed' : endsAt.replace(/\.\d+Z$/, 'Z')
   return `paused${who === null ? '' : ` by ${who}`} until ${until}${reason === null ? '' : `: ${JSON.stringify(reason)}`}`
-}
-
-/** Whether the scope of a pause, which is a lock name, or a prefix that ends in `/` or is followed by `*`, covers a lock. */
-export function isInScopeText(scope: string, lock: string): boolean {
-  return /[/*]$/.test(scope) ? lock.startsWith(scope.replace(/\*$/, '')) : lock === scope
 }

@@ -39,7 +39,7 @@ export { categoryOf, descriptionOf, howEnded, isHoldfastError, isRevocation } fr
 export type { Holder, MultiLockWaiter, Pause, RunFailure, RunInfo, Waiter } from './shared/status-types.ts'
 export type { WatchTarget, WatchEvent } from './shared/event-types.ts'
 export { checkLockNames, checkRun, lockDelayMaxMs, retryDefaultMs, runAttemptsMax } from './shared/lock-options.ts'
-export type { ResumeResult } from './shared/pause-types.ts'
+export type { PauseResult, ResumeResult } from './shared/pause-types.ts'
 export { describeFailure, reportOf } from './shared/run-outcome.ts'
 export type { AttemptReport, StopRequest } from './shared/run-outcome.ts'
 export { checkLockName, checkShare, permitsMax, resolveOptions, ttlMaxMs, ttlMinMs } from './shared/options.ts'

@@ -69,7 +69,7 @@ export async function read(path, query, signal) {
   }
 }
 
-/** @typedef {Record<string, string | number | null>} Query */
+/** @typedef {Record<string, string | number | boolean | null>} Query */
 
 /**
  * Appends URL-encoded query parameters to a path, omitting null and empty values.

@@ -6,6 +6,14 @@ import { refresh } from './live.js'
 
 /** @import { ApiError } from './api.js' */
 
+/** An action resolves with this if the operator must read its result. The dialog then shows it, and stays open. */
+export class Report {
+  /** @param {unknown} content */
+  constructor(content) {
+    this.content = content
+  }
+}
+
 /**
  * A modal dialog that is open while it is mounted. `action` may throw an ApiError and must be safe to retry,
  * unless it `startsWork`. Such an action takes nothing from a holder, so it needs no reason. `tone` is good for a safe action.
@@ -24,17 +32,27 @@ export function ConfirmDialog({
 }) {
   const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null))
   const [failure, fail] = useState(/** @type {ApiError | null} */ (null))
+  const [report, setReport] = useState(/** @type {Report | null} */ (null))
   const [isPending, setPending] = useState(false)
   useLayoutEffect(() => dialog.current?.showModal(), [])
   const close = () => dialog.current?.close()
+  const finish = (/** @type {unknown} */ result) => (result instanceof Report ? setReport(result) : close())
   const confirm = async (/** @type {Event} */ event) => {
     event.preventDefault()
     setPending(true)
     const form = new FormData(/** @type {HTMLFormElement} */ (event.currentTarget))
-    await action(/** @type {string | null} */ (form.get('reason'))?.trim() ?? '', form).then(close, fail)
+    await action(/** @type {string | null} */ (form.get('reason'))?.trim() ?? '', form).then(finish, fail)
     setPending(false)
     refresh()
   }
+  if (report !== null)
+    return html`<dialog ref=${dialog} aria-labelledby="question" aria-describedby="consequence" onClose=${onClose}>
+      <form>
+        <h2 id="question">${label}</h2>
+        <div id="consequence" role="alert">${report.content}</div>
+        <div class="choice"><button type="button" ref=${focus} onClick=${close}>Close</button></div>
+      </form>
+    </dialog>`
   const isSettled = failure?.code === 'token_stale'
   return html`<dialog ref=${dialog} aria-labelledby="question" aria-describedby="consequence" onClose=${onClose}>
     <form onSubmit=${confirm}>
@@ -50,6 +68,8 @@ export function ConfirmDialog({
     </form>
   </dialog>`
 }
+
+const focus = (/** @type {HTMLElement | null} */ element) => element?.focus()
 
 /**
  * @param {ApiError} failure

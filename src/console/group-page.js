@@ -49,7 +49,7 @@ export function GroupPage({ query, caller }) {
   return html`
     <${Title} text=${name} below="Partitions" copyLabel="group name">
       ${isKnown && live.data ? runningBadge(live.data) : null}
-      ${isKnown ? html`<${PauseButton} scope=${`${name}/partitions/`} caller=${caller} isPaused=${isPaused} isRunning=${isRunning} />` : null}
+      ${isKnown ? html`<${PauseButton} scope=${{ name: `${name}/partitions/`, isPrefix: true }} caller=${caller} isPaused=${isPaused} isRunning=${isRunning} />` : null}
     <//>
     ${loaded(live, (group) =>
       isKnown

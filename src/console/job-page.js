@@ -29,7 +29,7 @@ export function JobPage({ query, caller }) {
     <${Title} text=${name} below="Jobs" copyLabel="job name">
       ${pause ? pausedBadge(isRunning) : withheldBy && withheldBadge(withheldBy)}
       ${waiting === 0 ? null : badge(withheldBy ? 'plain' : 'warn', pluralize(waiting, 'waiter'))}
-      ${live.data && html`<${PauseButton} scope=${name} caller=${caller} isPaused=${pause !== undefined} isRunning=${isRunning} />`}
+      ${live.data && html`<${PauseButton} scope=${{ name, isPrefix: false }} caller=${caller} isPaused=${pause !== undefined} isRunning=${isRunning} />`}
     <//>
     <${PauseNotice} pause=${pause} caller=${caller} />
     ${schedule && scheduleCard(schedule, onStart, pause !== undefined)}

@@ -31,7 +31,7 @@ export function LockPage({ query, caller }) {
   return html`
     <${Title} text=${name} below="Locks" copyLabel="lock name">
       ${live.data?.pause && pausedBadge()}
-      ${live.data && html`<${PauseButton} scope=${name} caller=${caller} isPaused=${live.data.pause !== undefined} />`}
+      ${live.data && html`<${PauseButton} scope=${{ name, isPrefix: false }} caller=${caller} isPaused=${live.data.pause !== undefined} />`}
     <//>
     ${loaded(
       live,

@@ -4,7 +4,7 @@ import { badge, Card, empty, loaded, lockLink, Name, Title } from './components.
 import { duration, number, pluralize } from './format.js'
 import { heldFor, heldMs, holderNames, holderText, modeNames } from './holders.js'
 import { pageParams, Pager, Search, Switch, useLocks } from './lists.js'
-import { PauseButton, withheldBadge } from './pauses.js'
+import { PauseButton, PauseNotice, usePausesOf, withheldBadge } from './pauses.js'
 import { linkWith } from './router.js'
 import { table } from './table.js'
 
@@ -22,6 +22,9 @@ export function LocksPage({ query, caller }) {
   const only = query.get('only')
   const view = only ? 'Contended' : query.get('view') === 'flat' ? 'All' : 'Folders'
   const live = useLocks({ prefix, cursor, only, folders: view === 'Folders' ? 'true' : null })
+  const folder = prefix?.endsWith('/') ? prefix : null
+  const pauses = usePausesOf(folder)
+  const isInUse = live.data !== null && live.data.locks.length + (live.data.folders?.length ?? 0) > 0
   const none =
     prefix || only
       ? empty(`No ${prefix ? 'matching ' : ''}locks ${only ? 'have waiters' : 'are in use'}.`)
@@ -30,9 +33,10 @@ export function LocksPage({ query, caller }) {
     <${Title} text="Locks">
       <${Switch} options=${views} current=${view} />
       <${Search} prefix=${prefix} />
-      ${prefix?.endsWith('/') && html`<${PauseButton} scope=${prefix} caller=${caller} />`}
+      ${folder && html`<${PauseButton} scope=${{ name: folder, isPrefix: true }} caller=${caller} isPaused=${pauses.length > 0} isRunning=${isInUse} />`}
     <//>
     <${Breadcrumbs} prefix=${prefix ?? ''} />
+    ${pauses.map((pause) => html`<${PauseNotice} key=${pause.scope} pause=${pause} caller=${caller} />`)}
     ${loaded(
       live,
       ({ locks, folders = [] }) => html`

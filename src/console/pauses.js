@@ -1,16 +1,18 @@
 // Pauses in the console: the list on the overview, the notice on the page of a paused lock, and the buttons for both.
-import { html, useState } from './preact.js'
+import { html, useRef, useState } from './preact.js'
 import { mayOperate } from './access-key.js'
 import { ApiError, call, withQuery } from './api.js'
-import { badge, Card, definitionList, lockLink, Name } from './components.js'
-import { ConfirmDialog } from './confirm-dialog.js'
+import { badge, Card, definitionList, Name } from './components.js'
+import { ConfirmDialog, Report } from './confirm-dialog.js'
 import { duration, sentence, timestamp } from './format.js'
 import { ownerName } from './holders.js'
 import { useLive } from './live.js'
 import { linkTo } from './router.js'
 import { table } from './table.js'
 
-/** @import { Caller, Lock, LockSummary, Locks, Pause } from './responses.d.ts' */
+/** @import { Caller, Lock, LockSummary, Locks, Pause, Paused } from './responses.d.ts' */
+
+/** @typedef {{ name: string, isPrefix: boolean }} Scope one lock, or all locks whose names start with a prefix */
 
 /** Hidden while there is none. @param {{ caller: Caller }} props */
 export function Pauses({ caller }) {
@@ -41,13 +43,30 @@ export function PauseNotice({ pause, caller }) {
       <p>${['Paused by ', html`<b>${operatorName(pause)}</b>`]}</p>
       <span class="actions"><${ResumeButton} pause=${pause} caller=${caller} /></span>
     </div>
-    ${definitionList({
-      Scope: scopeLink(pause),
-      Reason: pause.reason === null ? null : html`<${Name} text=${pause.reason} />`,
-      Since: timestamp(pause.pausedAt),
-      Ends: endText(pause),
-    })}
+    ${definitionList({ Scope: scopeLink(pause), ...pauseDetails(pause) })}
   <//>`
+}
+
+/** @param {Pause} pause */
+function pauseDetails(pause) {
+  return {
+    Reason: pause.reason === null ? null : html`<${Name} text=${pause.reason} />`,
+    Since: timestamp(pause.pausedAt),
+    Ends: endText(pause),
+  }
+}
+
+/**
+ * The pauses that cover all locks with this prefix.
+ * @param {string | null} prefix
+ */
+export function usePausesOf(prefix) {
+  /** @type {import('./live.js').Live<{ pauses: Pause[] }>} */
+  const { data } = useLive(async (read) => (prefix === null ? { pauses: [] } : read('v1/pauses')), [prefix], {
+    hasEvents: false,
+  })
+  const covers = (/** @type {Scope} */ { name, isPrefix }) => isPrefix && prefix?.startsWith(name) === true
+  return data?.pauses.filter((pause) => covers(scopeOf(pause))) ?? []
 }
 
 /** @param {Pause} pause */
@@ -76,7 +95,7 @@ const durations = {
 
 /**
  * Pauses the scope, or stops its work if it is already paused. Hidden if the caller may not operate the whole scope.
- * @param {{ scope: string, caller: Caller, isPaused?: boolean, isRunning?: boolean }} props
+ * @param {{ scope: Scope, caller: Caller, isPaused?: boolean, isRunning?: boolean }} props
  */
 export function PauseButton({ scope, caller, isPaused = false, isRunning = false }) {
   // The dialog stays open when the pause takes effect, because it may still have to revoke the holders.
@@ -88,12 +107,18 @@ export function PauseButton({ scope, caller, isPaused = false, isRunning = false
   return html`${button}${dialog && html`<${dialog === 'pause' ? PauseDialog : StopDialog} scope=${scope} onClose=${() => open(null)} />`}`
 }
 
-/** @param {{ scope: string, onClose: () => void }} props */
+/** @param {{ scope: Scope, onClose: () => void }} props */
 function PauseDialog({ scope, onClose }) {
+  // A retry meets the pause of the first attempt, so only the first result says what another operator did.
+  const first = useRef(/** @type {Paused | null} */ (null))
   const action = async (/** @type {string} */ reason, /** @type {FormData} */ form) => {
     const durationMs = Number(form.get('duration')) || undefined
-    await call('v1/pauses', { method: 'POST', body: { scope, reason, durationMs, owner: 'console' } })
+    const body = { ...scopeFields(scope), reason, durationMs, owner: 'console' }
+    /** @type {Paused} */
+    const paused = await call('v1/pauses', { method: 'POST', body })
+    first.current ??= paused
     if (form.has('stop')) await stopWork(scope, reason)
+    return previousReport(first.current)
   }
   const fields = html`
     <label>
@@ -110,22 +135,37 @@ function PauseDialog({ scope, onClose }) {
     </label>
   `
   return html`<${ConfirmDialog} label="Pause" tone="good" fields=${fields} action=${action} onClose=${onClose}>
-    <p>The cluster makes no new grant for <${Name} text=${scope} />. Waiters keep their order.</p>
+    <p>The cluster makes no new grant for ${scopePhrase(scope)}. Waiters keep their order.</p>
   <//>`
 }
 
-/** @param {{ scope: string, onClose: () => void }} props */
+/**
+ * Describes the pause that the scope already had, if any.
+ * @param {Paused} paused
+ */
+function previousReport({ previous, kept }) {
+  if (previous === undefined) return undefined
+  const outcome = kept
+    ? 'That pause ends later, so it was kept. To shorten it, run holdfast pause with --shorten.'
+    : 'Your pause has replaced that one.'
+  return new Report(html`
+    <p><${Name} text=${previous.scope} />${` was already paused. ${outcome}`}</p>
+    ${definitionList({ 'Paused by': operatorName(previous), ...pauseDetails(previous) })}
+  `)
+}
+
+/** @param {{ scope: Scope, onClose: () => void }} props */
 function StopDialog({ scope, onClose }) {
   const action = (/** @type {string} */ reason) => stopWork(scope, reason)
   return html`<${ConfirmDialog} label="Stop running work" tone="good" action=${action} onClose=${onClose}>
-    <p>The holders of <${Name} text=${scope} /> are told to stop, and can no longer renew their locks.</p>
+    <p>The holders of ${scopePhrase(scope)} are told to stop, and can no longer renew their locks.</p>
   <//>`
 }
 
 /**
  * Revokes the holders of a paused scope, as `holdfast pause --revoke` does. A holder that cannot be revoked does not
  * spare the others.
- * @param {string} scope
+ * @param {Scope} scope
  * @param {string} reason
  */
 async function stopWork(scope, reason) {
@@ -139,7 +179,7 @@ async function stopWork(scope, reason) {
     for await (const locks of lockPages(scope))
       await Promise.all(locks.map((lock) => revokeHolders(lock, reason).catch(noteFailure(lock.lock))))
   } catch (/** @type {any} */ failure) {
-    noteFailure(scope)(failure)
+    noteFailure(scope.name)(failure)
   }
   if (failures.length > 0)
     throw new ApiError({
@@ -149,16 +189,16 @@ async function stopWork(scope, reason) {
 }
 
 /**
- * @param {string} scope
+ * @param {Scope} scope
  * @returns {AsyncGenerator<readonly (Lock | LockSummary)[]>}
  */
-async function* lockPages(scope) {
-  if (!isPrefix(scope)) return yield [await call(`v1/locks/${encodeURIComponent(scope)}`)]
+async function* lockPages({ name, isPrefix }) {
+  if (!isPrefix) return yield [await call(`v1/locks/${encodeURIComponent(name)}`)]
   /** @type {string | null} */
   let cursor = null
   do {
     /** @type {Locks} */
-    const page = await call(withQuery('v1/locks', { prefix: prefixOf(scope), cursor }))
+    const page = await call(withQuery('v1/locks', { prefix: name, cursor }))
     yield page.locks
     cursor = page.cursor
   } while (cursor !== null)
@@ -187,11 +227,12 @@ async function revokeHolders({ lock, pause, holders, holderCount = holders.lengt
 }
 
 /** @param {{ pause: Pause, caller: Caller }} props */
-function ResumeButton({ pause: { scope }, caller }) {
+function ResumeButton({ pause, caller }) {
+  const scope = scopeOf(pause)
   const [isOpen, setOpen] = useState(false)
   if (!mayOperateScope(caller, scope)) return null
-  const action = () => call(withQuery('v1/pauses', { scope }), { method: 'DELETE' })
-  return html`<button aria-label="Resume ${scope}" onClick=${() => setOpen(true)}>Resume</button> ${
+  const action = () => call(withQuery('v1/pauses', scopeFields(scope)), { method: 'DELETE' })
+  return html`<button aria-label="Resume ${pause.scope}" onClick=${() => setOpen(true)}>Resume</button> ${
       isOpen &&
       html`<${ConfirmDialog}
         label="Resume"
@@ -200,27 +241,52 @@ function ResumeButton({ pause: { scope }, caller }) {
         action=${action}
         onClose=${() => setOpen(false)}
       >
-        <p>The waiters for <${Name} text=${scope} /> get their locks, unless another pause covers them.</p>
+        <p>The waiters for ${scopePhrase(scope)} get their locks, unless another pause covers them.</p>
       <//>`
     }`
 }
 
 /**
  * @param {Caller} caller
- * @param {string} scope
+ * @param {Scope} scope
  */
-function mayOperateScope(caller, scope) {
+function mayOperateScope(caller, { name, isPrefix }) {
   // No lock name has a control character, so only a permission for a prefix covers this name.
-  return mayOperate(caller, isPrefix(scope) ? `${prefixOf(scope)}\n` : scope)
+  return mayOperate(caller, isPrefix ? `${name}\n` : name)
 }
 
-const isPrefix = (/** @type {string} */ scope) => /[/*]$/.test(scope)
-const prefixOf = (/** @type {string} */ scope) => scope.replace(/\*$/, '')
+const looksLikePrefix = (/** @type {string} */ text) => /[/*]$/.test(text)
+
+/**
+ * @param {Pause} pause
+ * @returns {Scope}
+ */
+function scopeOf({ scope, lock }) {
+  if (lock !== undefined) return { name: lock, isPrefix: false }
+  return { name: scope.replace(/\*$/, ''), isPrefix: looksLikePrefix(scope) }
+}
+
+/**
+ * The fields with which a request names the scope.
+ * @param {Scope} scope
+ * @returns {{ scope: string, exact?: true }}
+ */
+function scopeFields({ name, isPrefix }) {
+  if (isPrefix) return { scope: name.endsWith('/') ? name : `${name}*` }
+  return looksLikePrefix(name) ? { scope: name, exact: true } : { scope: name }
+}
+
+/** @param {Scope} scope */
+function scopePhrase({ name, isPrefix }) {
+  if (name === '') return 'all locks'
+  return [isPrefix ? 'all locks whose names start with ' : 'the lock ', html`<${Name} text=${name} />`]
+}
 
 /** @param {Pause} pause */
-function scopeLink({ scope }) {
-  if (!isPrefix(scope)) return lockLink(scope)
-  return html`<a href=${linkTo('locks', { prefix: prefixOf(scope) })}><${Name} text=${scope} /></a>`
+function scopeLink(pause) {
+  const { name, isPrefix } = scopeOf(pause)
+  const place = isPrefix ? linkTo('locks', { prefix: name }) : linkTo('lock', { name })
+  return html`<a href=${place}><${Name} text=${pause.scope} /></a>`
 }
 
 /** @param {Pause} pause */

@@ -21,6 +21,7 @@ export type Run = Job['runs'][number]
 export type Groups = Static<typeof api.GroupsView>
 export type Group = Static<typeof api.GroupView>
 export type Pause = Static<typeof api.Pause>
+export type Paused = Static<typeof api.PauseResponse>
 export type Deadlocks = Static<typeof api.DeadlocksView>
 export type History = Static<typeof LastEvents>
 export type PastEvent = History['events'][number]

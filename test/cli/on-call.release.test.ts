@@ -133,6 +133,29 @@ t.test('pause stops new grants and says why, and resume tells what is still paus
   t.match(await run('acquire', 'deploy/test', '--wait', '0'), { code: 0 })
 })
 
+t.test('pause and resume take one name with --exact, and pause names the pause that it met', async (t) => {
+  const { cluster, run } = await clusterFor(t)
+  const client = cluster.client()
+  for (const name of ['deploy/*', 'deploy/web']) await client.acquire(name)
+  await run('pause', 'deploy/', '--reason', 'release freeze')
+  t.match(await run('pause', 'deploy/*', '--for', '1s'), {
+    code: 0,
+    out: /^deploy\/ is paused by .* until it is resumed: "release freeze"/,
+    err: /deploy\/ was already paused .* it was kept. Use --shorten[^]*deploy\/\* was read as a prefix.*--exact/,
+  })
+  t.match(await run('pause', 'deploy/', '--for', '1h', '--shorten'), {
+    err: /"release freeze". That pause was replaced/,
+  })
+  await run('resume', 'deploy/')
+
+  t.match(await run('pause', 'deploy/*', '--exact', '--revoke'), {
+    out: /^deploy\/\* \(exact\) is paused .*\nit matches 1 lock \(deploy\/\*\)\nrevoked 1 holder\n$/,
+  })
+  t.match(await run('resume', 'deploy/*'), { code: 117, err: /\(exact\) is still paused .*Use --exact/ })
+  t.match(await run('resume', 'deploy/*', '--exact'), { code: 0, out: /^resumed deploy\/\* \(exact\)\n$/ })
+  t.match(await run('pause', '--exact'), { code: 112, err: /the scope is missing/ })
+})
+
 t.test('pause matches and suggests only names that the caller may read', async (t) => {
   const identities = { app: { hold: ['*'] }, ops: { operate: ['billing/invoice', 'orders/partitions/'] } }
   await using cluster = await TestCluster.start({ nodes: 1, time: 'virtual', identities })

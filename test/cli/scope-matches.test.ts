@@ -2,6 +2,7 @@
 import t from 'tap'
 import { once } from 'node:events'
 import { Cluster } from '../../src/cli/common/connection.ts'
+import { parseScope } from '../../src/base/name-scope.ts'
 import { describeMatches, findMatches, suggestScope } from '../../src/cli/common/scope-matches.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 
@@ -46,8 +47,8 @@ t.test('a scope matches the locks in use, the jobs, and the groups whose partiti
     'orders/partitions/2': null,
     orders: null,
   }))
-    t.equal(describeMatches(await findMatches(connection, scope)), expected, scope)
-  t.match(await findMatches(connection, '*'), { jobs: { length: 2 }, groups: ['orders'], isCut: true })
+    t.equal(describeMatches(await findMatches(connection, parseScope(scope))), expected, scope)
+  t.match(await findMatches(connection, parseScope('*')), { jobs: { length: 2 }, groups: ['orders'], isCut: true })
 })
 
 t.test('a similar scope is suggested for a typo, a missing or extra slash, or the start of a name', async (t) => {
@@ -62,5 +63,5 @@ t.test('a similar scope is suggested for a typo, a missing or extra slash, or th
     orders: 'orders/',
     'search/reindex': null,
   }))
-    t.equal(await suggestScope(connection, scope), expected, scope)
+    t.equal(await suggestScope(connection, parseScope(scope)), expected, scope)
 })

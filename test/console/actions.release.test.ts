@@ -142,6 +142,47 @@ t.test('a pause can have a duration, and can stop the running work of all its lo
   t.notMatch(await page.locator('main').innerText(), /revoked/)
 })
 
+for (const [place, name] of [
+  ['lock', 'billing/exact/*'],
+  ['job', 'billing/reports/'],
+] as const) {
+  t.test(`the page of the ${place} ${name} pauses, stops and resumes only that name`, async (t) => {
+    const neighbor = `${name.replace('*', '')}neighbor`
+    for (const each of [name, neighbor]) await take(each, 'worker')
+    const page = await openAs(t, 'billing', `${place}?name=${name}`)
+    await page.getByRole('button', { name: 'Pause', exact: true }).click()
+    await page.getByLabel('Stop running work').check()
+    await confirm(page, 'it hangs')
+    await page.getByRole('dialog').waitFor({ state: 'detached' })
+    await visit(page, { place: `lock?name=${neighbor}`, heading: neighbor })
+    t.notMatch(await page.locator('main').innerText(), /revoked|Paused by/)
+    await visit(page, { place: `lock?name=${name}`, heading: name })
+    t.match(await page.locator('main').innerText(), /Revocation reason\s+it hangs/)
+    await page.getByRole('button', { name: `Resume ${name} (exact)` }).click()
+    await page.getByRole('dialog').getByRole('button', { name: 'Resume' }).click()
+    await page.getByText('Paused by').waitFor({ state: 'detached' })
+  })
+}
+
+t.test('the dialog names a pause that another operator made meanwhile, and the folder shows it', async (t) => {
+  await using member = await startOneMember()
+  const url = await member.app.listen({ host: '127.0.0.1', port: 0 })
+  const page = await open(t, browser, `${url}/#/locks?prefix=deploy/`)
+  await page.getByRole('button', { name: 'Pause', exact: true }).click()
+  await page.getByLabel('Duration').selectOption('15 minutes')
+  const payload = { scope: 'deploy/', owner: 'dana', reason: 'release freeze' }
+  await member.app.inject({ method: 'POST', url: '/v1/pauses', payload })
+  await confirm(page, 'a quick fix')
+  const dialog = page.getByRole('dialog')
+  await dialog.getByText('That pause ends later, so it was kept').waitFor()
+  t.match(await dialog.innerText(), /dana[^]*release freeze[^]*when resumed/)
+  t.same(await findings(page), [])
+  await dialog.getByRole('button', { name: 'Close' }).click()
+  await page.getByRole('button', { name: 'Resume deploy/' }).waitFor()
+  t.equal(await page.getByRole('button', { name: 'Pause', exact: true }).count(), 0)
+  await page.close()
+})
+
 t.test('the pause dialog stays open and names a holder that it could not revoke', async (t) => {
   await using member = await startOneMember()
   await createKey(member.node, 'report', Infinity)

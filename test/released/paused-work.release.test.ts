@@ -26,6 +26,17 @@ async function clusterFor(t: Test, build: Build) {
   return { operator: cluster.client(), connect, get }
 }
 
+for (const release of releases.filter((build) => isAtLeast(build, '0.5.0'))) {
+  t.test(`a client of ${release.version} sees no prefix in an exact pause, and cannot shorten a freeze`, async (t) => {
+    const { operator, connect } = await clusterFor(t, release)
+    const client = connect()
+    await operator.pause('cache/*', { exact: true })
+    t.match(await client.listPauses(), [{ scope: /[^*/]$/ }])
+    await operator.pause('deploy/')
+    t.match(await client.pause('deploy/*', { durationMs: 1000 }), { scope: 'deploy/', endsAt: null })
+  })
+}
+
 for (const release of releases.filter((build) => isAtLeast(build, '0.4.0'))) {
   t.test(`schedulers of ${release.version} report the runs of a pause, and execute none of them later`, async (t) => {
     const { operator, connect, get } = await clusterFor(t, release)

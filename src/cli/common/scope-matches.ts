@@ -1,6 +1,7 @@
 // Finds the locks, jobs and partition groups that the scope of a pause matches, and a similar scope if there are none. It
 // reads one page of each listing, which has only the names that the caller may read.
 import { editDistance } from '../../base/edit-distance.ts'
+import type { NameScope } from '../../base/name-scope.ts'
 import { memberLockOf, partitionPrefixOf } from '../../base/partition-groups.ts'
 import type { Cluster } from './connection.ts'
 import { hint, ifAvailable, readGroups } from './diagnostics.ts'
@@ -18,14 +19,18 @@ export interface Matches {
 const namesMax = 200
 const namesShown = 3
 
-export async function findMatches(cluster: Cluster, scope: string): Promise<Matches> {
-  if (!/[/*]$/.test(scope)) {
-    // A name sorts before all longer ones that start with it.
-    const { locks, jobs } = await readNames(cluster, { prefix: scope, limit: 1 })
-    const isJob = jobs[0] === scope
-    return { locks: !isJob && locks[0] === scope ? [scope] : [], jobs: isJob ? [scope] : [], groups: [], isCut: false }
-  }
-  const prefix = scope.replace(/\*$/, '')
+export async function findMatches(cluster: Cluster, { name, isPrefix }: NameScope): Promise<Matches> {
+  return isPrefix ? matchPrefix(cluster, name) : matchName(cluster, name)
+}
+
+async function matchName(cluster: Cluster, name: string): Promise<Matches> {
+  // A name sorts before all longer ones that start with it.
+  const { locks, jobs } = await readNames(cluster, { prefix: name, limit: 1 })
+  const isJob = jobs[0] === name
+  return { locks: !isJob && locks[0] === name ? [name] : [], jobs: isJob ? [name] : [], groups: [], isCut: false }
+}
+
+async function matchPrefix(cluster: Cluster, prefix: string): Promise<Matches> {
   // The name of a group is shorter than the scopes `orders/` and `orders/partitions/`.
   const parent = prefix.replace(/\/(?:partitions\/|[^/]*)$/, '')
   const [found, around] = await Promise.all([
@@ -74,8 +79,7 @@ export function countedNames(noun: string, names: readonly string[]): string {
 }
 
 /** For a scope without matches. A page holds only a part of a large table, so the search widens from the scope itself. */
-export async function suggestScope(cluster: Cluster, scope: string): Promise<string | null> {
-  const name = scope.replace(/\*$/, '')
+export async function suggestScope(cluster: Cluster, { name }: NameScope): Promise<string | null> {
   const [initial = ''] = name
   let completion: string | undefined
   for (const prefix of new Set([name, name.replace(/[^/]*\/?$/, ''), initial, ''])) {

@@ -39,6 +39,8 @@ export const features = {
   cause: { needs: { version: 5 }, handling: 'omit', fields: ['outcome', 'cause'], isAlwaysTried: true },
   // An older cluster has no lock delays, so a plain close has the same effect.
   force: { needs: { release: '0.2.0' }, handling: 'omit', isAlwaysTried: true },
+  // An older cluster would replace a pause that ends later, so the client then looks for one first.
+  shorten: { needs: { version: 11 }, handling: 'omit', isAlwaysTried: true },
 
   // An older node reads the route as the path of a lock named `acquire`.
   locks: {
@@ -52,6 +54,8 @@ export const features = {
   keep: { needs: { version: 5 }, handling: 'explain' },
   revoke: { needs: { version: 5 }, handling: 'explain', codes: ['not_found'] },
   pause: { needs: { version: 7 }, handling: 'explain', codes: ['not_found'] },
+  // Without this field, the name would be read as a prefix.
+  exact: { needs: { version: 11 }, handling: 'explain', name: 'pausing one lock whose name ends in * or /' },
   retireGroup: {
     needs: { version: 7 },
     handling: 'explain',

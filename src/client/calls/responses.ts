@@ -49,16 +49,19 @@ export const isHolder: Check<Holder> = shapeOf({
 })
 const areHolders = listOf(isHolder)
 
-export const isPause: Check<Pause> = acceptingApiType<Static<typeof api.Pause>>()(
-  shapeOf({
-    scope: isString,
-    reason: orNull(isString),
-    owner: orNull(isString),
-    identity: orNull(isString),
-    pausedAt: isString,
-    endsAt: orNull(isString),
-    endsInMs: orNull(isCount),
-  }),
+const pauseFields = {
+  scope: isString,
+  lock: orAbsent(isString),
+  reason: orNull(isString),
+  owner: orNull(isString),
+  identity: orNull(isString),
+  pausedAt: isString,
+  endsAt: orNull(isString),
+  endsInMs: orNull(isCount),
+}
+export const isPause: Check<Pause> = acceptingApiType<Static<typeof api.Pause>>()(shapeOf(pauseFields))
+export const isPaused = acceptingApiType<Static<typeof api.PauseResponse>>()(
+  shapeOf({ ...pauseFields, previous: orAbsent(isPause), kept: orAbsent(isBoolean) }),
 )
 export const isResumed = acceptingApiType<Static<typeof api.ResumeResponse>>()(
   shapeOf({ resumed: orNull(isPause), remaining: listOf(isPause), quarantineMs: orAbsent(isCount) }),

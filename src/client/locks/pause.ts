@@ -1,5 +1,6 @@
 // Pauses a lock or a prefix, and then optionally revokes its holders and waits until none is left. The cluster makes no
 // new grant in the meantime, so one pass over the locks is enough for each step.
+import { isSameScope, requestedScope, scopeOfPause } from '../../base/name-scope.ts'
 import type { OperationOptions, Operations } from '../calls/operations.ts'
 import type { LockPage } from '../calls/responses.ts'
 import { elapsedMs } from '../shared/clock.ts'
@@ -13,7 +14,7 @@ type HeldLock = LockPage['locks'][number]
 type Options = Omit<PauseOptions, 'signal'> &
   OperationOptions & {
     /** Called when the pause is in effect, before its holders are revoked or awaited. */
-    readonly onPaused?: (pause: Pause) => Promise<void>
+    readonly onPaused?: (pause: Omit<PauseResult, 'revoked'>) => Promise<void>
   }
 
 interface PauseDeps {
@@ -28,7 +29,7 @@ const pageSize = 100
 const revokedPerCall = 2000
 
 export async function pauseScope(deps: PauseDeps, scope: string, options: Options): Promise<PauseResult> {
-  const pause = await deps.operations.pause(scope, options)
+  const pause = await deps.operations.pause(requestedScope({ scope, exact: options.exact }), options)
   await options.onPaused?.(pause)
   const revoked = options.revoke === true ? await revokeHolders(deps, pause, options) : 0
   if ((options.waitMs ?? 0) > 0) await waitForHolders(deps, pause, options)
@@ -86,7 +87,8 @@ async function waitForHolders({ operations, environment }: PauseDeps, pause: Pau
   }
   // If the pause has ended in between, a lock that was found free may have been granted again.
   const pauses = await operations.pauses(options)
-  if (!pauses.some(({ scope, pausedAt }) => scope === pause.scope && pausedAt === pause.pausedAt))
+  const scope = scopeOfPause(pause)
+  if (!pauses.some((each) => isSameScope(scopeOfPause(each), scope) && each.pausedAt === pause.pausedAt))
     throw new HoldfastError('wait_timeout', `wait_timeout: the pause of ${pause.scope} ended during the wait`)
 }
 
@@ -98,11 +100,12 @@ function stillHeld(what: string, { lock, holders, queueLength }: HeldLock): Hold
 /** Yields the locks of the scope that have holders, page by page. */
 async function* heldLocks(
   operations: Operations,
-  { scope }: Pause,
+  pause: Pause,
   options: OperationOptions,
 ): AsyncGenerator<readonly HeldLock[], void> {
-  if (!/[/*]$/.test(scope)) return yield [await operations.lock(scope, options)].filter(isHeld)
-  const query = { prefix: scope.replace(/\*$/, ''), limit: pageSize }
+  const { name, isPrefix } = scopeOfPause(pause)
+  if (!isPrefix) return yield [await operations.lock(name, options)].filter(isHeld)
+  const query = { prefix: name, limit: pageSize }
   let cursor: string | null = null
   do {
     const page: LockPage = await operations.locks(cursor === null ? query : { cursor, ...query }, options)

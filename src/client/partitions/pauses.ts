@@ -1,6 +1,6 @@
 // Finds out whether a partition is paused before it moves. A paused lock gets no new holder, so giving it up would stop
 // its work until the resume. Pauses cause no events, so a member reads them, but only when a move is due.
-import { isInScopeText } from '../../base/pause-text.ts'
+import { isInScope, scopeOfPause } from '../../base/name-scope.ts'
 import type { ClientContext } from '../locks/context.ts'
 import type { Timer } from '../shared/clock.ts'
 import { categoryOf } from '../shared/errors.ts'
@@ -27,9 +27,9 @@ export class PauseCheck {
     this.#deps = deps
   }
 
-  /** Whether the lock or prefix is known not to be paused. If not, ask again in `onRead`, which will follow. */
+  /** Whether the lock is known not to be paused. If not, ask again in `onRead`, which will follow. */
   allowsMove(lock: string): boolean {
-    if (this.#pauses.some(({ scope }) => isInScopeText(scope, lock))) {
+    if (this.#pauses.some((pause) => isInScope(scopeOfPause(pause), lock))) {
       this.#poll ??= this.#deps.context.environment.setTimer(pollMs, () => void this.#read())
       return false
     }

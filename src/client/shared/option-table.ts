@@ -38,7 +38,7 @@ import type {
   TryAcquireOptions,
 } from './types.ts'
 import type { OnceOptions, ScheduleOptions } from './job-types.ts'
-import type { PauseOptions } from './pause-types.ts'
+import type { PauseOptions, ResumeOptions } from './pause-types.ts'
 import type { PartitionOptions } from './partition-types.ts'
 
 /** Validates one option and throws `invalid_option`. It is not called for undefined values. */
@@ -65,6 +65,7 @@ const singleLockOnly: Check = (value, { name }) => {
 }
 
 const signal = rule('a native AbortSignal', (value) => value instanceof AbortSignal)
+const trueOrFalse = rule('true or false', (value) => typeof value === 'boolean')
 const call = { signal, timeoutMs: checkTimeout } satisfies Checks<CallOptions>
 const lease = { ttlMs: checkTtl, onLost: checkOnLost }
 const holding = {
@@ -189,9 +190,11 @@ const checkedCalls = {
       'a number of milliseconds from 1 up to 366 days',
       (ms) => typeof ms === 'number' && ms >= 1 && ms <= pauseMaxMs,
     ),
-    revoke: rule('true or false', (revoke) => typeof revoke === 'boolean'),
+    exact: trueOrFalse,
+    shorten: trueOrFalse,
+    revoke: trueOrFalse,
   } satisfies Checks<PauseOptions>,
-  resume: call,
+  resume: { ...call, exact: trueOrFalse } satisfies Checks<ResumeOptions>,
   listPauses: call,
   inspect: call,
   listLocks: call,
@@ -203,7 +206,7 @@ const checkedCalls = {
   watch: {
     signal,
     after: rule('the id of an event', (id) => id === null || typeof id === 'string'),
-    state: rule('true or false', (state) => typeof state === 'boolean'),
+    state: trueOrFalse,
   } satisfies Checks<WatchOptions>,
   close: { timeoutMs: checkTimeout },
   'session.acquire': acquireInSession,

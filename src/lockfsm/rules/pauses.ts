@@ -18,7 +18,10 @@ import { done, quotaExceeded, rejected } from './results.ts'
 import { indexWithheldScopes } from './withholding.ts'
 import type { ApplyContext } from './work-budget.ts'
 
-/** Pausing a scope again replaces its reason, its operator and its end, so a retry is harmless. */
+/**
+ * Pausing a scope again replaces its reason, its operator and its end, so a retry is harmless. An earlier pause that ends
+ * later stays unchanged, unless the command may shorten it, because another operator may rely on it.
+ */
 export function pauseScope(state: LockState, command: PauseScope & WithActor): Result {
   if (state.version < since.pauses) return done
   if (isTooOld(state, command.submittedAt)) return rejected({ code: 'too_old' })
@@ -26,6 +29,12 @@ export function pauseScope(state: LockState, command: PauseScope & WithActor): R
   const earlier = state.pauses.find((each) => isSameScope(each, command))
   const rejection = earlier === undefined ? checkPauseQuota(state, command) : null
   if (rejection !== null) return rejection
+  const until = durationMs === null ? null : later(state, Math.max(1, durationMs))
+  const met = earlier !== undefined && state.version >= since.keptPauses ? earlier : null
+  if (met !== null && command.mayShorten !== true && (until ?? Infinity) < (met.until ?? Infinity)) {
+    const previous = pauseView(state, met)
+    return { kind: 'paused', pause: previous, previous, kept: true }
+  }
   const pause: Pause = {
     name,
     isPrefix,
@@ -33,10 +42,10 @@ export function pauseScope(state: LockState, command: PauseScope & WithActor): R
     owner,
     identity: by?.identity ?? null,
     pausedAt: earlier?.pausedAt ?? at,
-    until: durationMs === null ? null : later(state, Math.max(1, durationMs)),
+    until,
   }
   setPauses(state, [...state.pauses.filter((each) => each !== earlier), pause].sort(byEnd), [pause])
-  return { kind: 'paused', pause: pauseView(state, pause) }
+  return { kind: 'paused', pause: pauseView(state, pause), ...(met !== null && { previous: pauseView(state, met) }) }
 }
 
 /** Ends only the pause with exactly this scope. The result lists the other pauses that still cover any of its locks. */

@@ -1,5 +1,6 @@
 // The pauses with which operators stop new grants, and how they are found and shown. rules/pauses.ts changes them.
 import type { ClusterTime } from '../../base/ids.ts'
+import { needsExactForm } from '../../base/name-scope.ts'
 import { findScope, scopeText } from './scopes.ts'
 import type { NameScope, ScopeIndex } from './scopes.ts'
 
@@ -17,6 +18,8 @@ export interface Pause extends NameScope {
 /** A pause as reported to clients. */
 export interface PauseView extends Pick<Pause, 'reason' | 'owner' | 'identity' | 'pausedAt'> {
   readonly scope: string
+  /** Only for one lock whose name looks like a prefix. */
+  readonly lock?: string
   readonly endsInMs: number | null
 }
 
@@ -38,6 +41,7 @@ export function pauseView({ time }: Pauses, pause: Pause): PauseView {
   const { reason, owner, identity, pausedAt, until } = pause
   return {
     scope: scopeText(pause),
+    ...(needsExactForm(pause) && { lock: pause.name }),
     reason,
     owner,
     identity,

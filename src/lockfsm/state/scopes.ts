@@ -1,11 +1,10 @@
-// Scopes of lock names, which pauses and the quarantine apply to, and an index that finds the scope of a lock.
+// Compares the scopes of pauses and the quarantine, and provides an index that finds the scope of a lock.
+import { isInScope } from '../../base/name-scope.ts'
+import type { NameScope } from '../../base/name-scope.ts'
 import { lowerBound } from '../collections/ordered-set.ts'
 
-/** One lock, or all locks whose names start with a prefix. */
-export interface NameScope {
-  readonly name: string
-  readonly isPrefix: boolean
-}
+export { isInScope, isSameScope, parseScope, scopeText } from '../../base/name-scope.ts'
+export type { NameScope } from '../../base/name-scope.ts'
 
 /** Divides all names into ranges, at the borders of a list of scopes that may overlap. */
 export interface ScopeIndex<Scope extends NameScope> {
@@ -15,27 +14,9 @@ export interface ScopeIndex<Scope extends NameScope> {
   readonly scopes: readonly (Scope | null)[]
 }
 
-export function isInScope({ name, isPrefix }: NameScope, lock: string): boolean {
-  return isPrefix ? lock.startsWith(name) : lock === name
-}
-
-export function isSameScope(a: NameScope, b: NameScope): boolean {
-  return a.name === b.name && a.isPrefix === b.isPrefix
-}
-
 /** Whether some lock is in both scopes. */
 export function overlaps(a: NameScope, b: NameScope): boolean {
   return isInScope(a, b.name) || isInScope(b, a.name)
-}
-
-/** Reads a scope as the access file writes it: a lock name, or a prefix that ends in `/` or is followed by `*`. */
-export function parseScope(text: string): NameScope {
-  return text.endsWith('*') ? { name: text.slice(0, -1), isPrefix: true } : { name: text, isPrefix: text.endsWith('/') }
-}
-
-/** The inverse of `parseScope`. */
-export function scopeText({ name, isPrefix }: NameScope): string {
-  return isPrefix && !name.endsWith('/') ? `${name}*` : name
 }
 
 /** Sorts by name. A prefix comes before everything that it covers, including the lock of the same name. */

@@ -32,6 +32,7 @@
 //   11       2.0.0    a session keeps the grant of a request whose queue position a response has reported; reads and
 //                     events do not show an unclaimed grant as held
 //                     jobs: a job's latest run is never evicted; a release without an outcome gives the run up
+//                     a pause shortens an earlier one only on request, and can name one lock that ends in `*` or `/`
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
@@ -74,4 +75,6 @@ export const since = {
   lostGroups: asClusterVersion(7),
   scheduleExpressions: asClusterVersion(9),
   fairEviction: asClusterVersion(10),
+  exactPauses: asClusterVersion(11),
+  keptPauses: asClusterVersion(11),
 } as const

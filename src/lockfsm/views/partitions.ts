@@ -5,6 +5,7 @@ import type { WithheldBy } from '../../base/enums.ts'
 import { asLockName } from '../../base/ids.ts'
 import type { LockName, SessionId, Token } from '../../base/ids.ts'
 import {
+  anyPartitionOf,
   causesOf,
   groupOfMemberLock,
   isUnresponsive,
@@ -145,7 +146,9 @@ export function viewGroup(state: LockState, group: LockName): GroupView {
   const running = runningCounts(actual, members)
   // A pause of the whole prefix also covers the partitions whose names are unknown.
   const paused =
-    pauseOf(state, prefix) === null ? partitions.filter((each) => each.state === 'paused').length : partitionCount
+    pauseOf(state, anyPartitionOf(group)) === null
+      ? partitions.filter((each) => each.state === 'paused').length
+      : partitionCount
   const pauses = state.pauses.filter((pause) => overlaps(pause, { name: prefix, isPrefix: true }))
   return {
     group,

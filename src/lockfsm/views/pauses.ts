@@ -6,7 +6,7 @@ import type { NameScope } from '../state/scopes.ts'
 import type { LockState } from '../state/state.ts'
 
 export { pausesMax } from '../state/pauses.ts'
-export { parseScope, scopeText } from '../state/scopes.ts'
+export { scopeText } from '../state/scopes.ts'
 
 /** Returns the pauses whose scopes pass `mayRead`, sorted by scope. */
 export function listPauses(state: LockState, mayRead: (scope: NameScope) => boolean): readonly PauseView[] {

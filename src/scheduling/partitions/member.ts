@@ -1,6 +1,6 @@
 // One member of a group, as pure functions: what it does about the group's state, and what it publishes. A Node.js
 // worker calls them whenever something has changed. A node calls them for each heartbeat of any other worker.
-import { partitionPrefixOf } from '../../base/partition-groups.ts'
+import { anyPartitionOf } from '../../base/partition-groups.ts'
 import type { MemberRecord } from '../../base/partition-groups.ts'
 import type { Group, Member, Snapshot } from './group.ts'
 import type { Health } from './health.ts'
@@ -70,7 +70,7 @@ export function stepMember(before: MemberState, facts: WorkerFacts, observation:
   const { group, health } = facts
   const { state, own, now, ttlMs, allowsMove, sharedOutlook } = observation
   const answered = updateRollCall(before.rollCall, state, { ownRound: own.round, now, probationMs: ttlMs })
-  const isAdmitted = before.isAdmitted || state.holders.size === 0 || allowsMove(partitionPrefixOf(group.name))
+  const isAdmitted = before.isAdmitted || state.holders.size === 0 || allowsMove(anyPartitionOf(group.name))
   const limited = updateGuard(before.guard, state, { group, health, now })
   // Plan with the round, the list and the limit that this member is about to publish. It would otherwise drop its partitions.
   const self = { ...own, round: answered.round, digest: group.digest, maxPartitions: maxPartitionsOf(limited, facts) }

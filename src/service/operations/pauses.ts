@@ -1,9 +1,15 @@
 // The operations that pause and resume locks, and list the pauses.
+import type { Static } from 'typebox'
 import * as api from '../../api/index.ts'
+import { isSameScope, needsExactForm, requestedScope } from '../../base/name-scope.ts'
+import type { NameScope } from '../../base/name-scope.ts'
+import { describePause } from '../../base/pause-text.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import * as views from '../../lockfsm/views/pauses.ts'
+import { InvalidRequest } from '../core/rejections.ts'
 import { ok } from '../core/responder.ts'
 import { operation } from './operation.ts'
+import type { Call } from './operation.ts'
 import { showPause } from './views.ts'
 
 export const pause = operation({
@@ -11,30 +17,62 @@ export const pause = operation({
   metric: 'pause',
   summary: 'Pause a lock or a prefix: holders keep their locks, but no new grant is made',
   body: api.PauseBody,
-  requires: { permission: 'operate', on: ({ body }) => ({ whole: views.parseScope(body.scope) }) },
-  responses: { ok: api.Pause },
+  requires: { permission: 'operate', on: ({ body }) => ({ whole: requestedScope(body) }) },
+  responses: { ok: api.PauseResponse },
   errors: ['quota_exceeded'],
-  versions: [{ feature: 'pause', since: since.pauses }],
-  command: ({ body, backend }) => ({
-    kind: 'pause',
-    ...views.parseScope(body.scope),
-    durationMs: body.durationMs ?? null,
-    reason: body.reason ?? null,
-    owner: body.owner ?? null,
-    at: Math.max(0, Math.floor(backend.wallClock())),
-  }),
+  versions: [
+    { feature: 'pause', since: since.pauses },
+    // An older member would report this pause as that of a prefix, and could not resume it.
+    { feature: 'exact', since: since.exactPauses, when: ({ body }) => needsExactForm(requestedScope(body)) },
+  ],
+  command: (call) => {
+    const { body, backend } = call
+    const isOlderTable = body.durationMs !== undefined && !backend.reads.hasVersion(since.keptPauses)
+    if (isOlderTable && body.shorten !== true) rejectShorterPause(call)
+    return {
+      kind: 'pause',
+      ...requestedScope(body),
+      durationMs: body.durationMs ?? null,
+      reason: body.reason ?? null,
+      owner: body.owner ?? null,
+      at: Math.max(0, Math.floor(backend.wallClock())),
+      ...(body.shorten === true && body.durationMs !== undefined && !isOlderTable && { mayShorten: true }),
+    }
+  },
 })
+
+/**
+ * Below version 11 the lock table always replaces a pause, so the node checks first. It has passed the read barrier, and
+ * can only miss a pause that is made at the same moment.
+ */
+function rejectShorterPause(call: Call<unknown, unknown, Static<typeof api.PauseBody>>): void {
+  const { body, backend } = call
+  const table = backend.node.replica?.table
+  if (table === undefined) return
+  const scope = requestedScope(body)
+  const [earlier] = views.listPauses(table, (each) => isSameScope(each, scope))
+  if (earlier === undefined || (earlier.endsInMs ?? Infinity) <= (body.durationMs ?? Infinity)) return
+  const longer = `${earlier.scope} is already ${describePause(showPause(earlier, call))}`
+  throw new InvalidRequest('shorten', `must be true to replace a pause that ends later. ${longer}`)
+}
 
 export const resume = operation({
   name: 'resume',
   metric: 'resume',
   summary: 'End the pause that has exactly this scope',
   query: api.ResumeQuery,
-  requires: { permission: 'operate', on: ({ query }) => ({ whole: views.parseScope(query.scope) }) },
+  requires: { permission: 'operate', on: ({ query }) => ({ whole: resumedScope(query) }) },
   responses: { ok: api.ResumeResponse },
-  versions: [{ feature: 'resume', since: since.pauses }],
-  command: ({ query }) => ({ kind: 'resume', ...views.parseScope(query.scope) }),
+  versions: [
+    { feature: 'resume', since: since.pauses },
+    { feature: 'exact', since: since.exactPauses, when: ({ query }) => needsExactForm(resumedScope(query)) },
+  ],
+  command: ({ query }) => ({ kind: 'resume', ...resumedScope(query) }),
 })
+
+function resumedScope({ scope, exact }: Static<typeof api.ResumeQuery>): NameScope {
+  return requestedScope({ scope, exact: exact === 'true' })
+}
 
 export const listPauses = operation({
   name: 'listPauses',

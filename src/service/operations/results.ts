@@ -38,8 +38,10 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
     case 'identitiesSet':
     case 'quarantineShortened':
       return ok(outcome)
-    case 'paused':
-      return ok(showPause(outcome.pause, call))
+    case 'paused': {
+      const { pause, previous, kept } = outcome
+      return ok({ ...showPause(pause, call), previous: previous && showPause(previous, call), kept })
+    }
     case 'resumed': {
       const resumed = outcome.resumed === null ? null : showPause(outcome.resumed, call)
       return ok({ ...outcome, resumed, remaining: outcome.remaining.map((pause) => showPause(pause, call)) })

@@ -20,6 +20,8 @@ t.test('the client and the server agree on the cluster version of every feature'
     keep: since.runHistory,
     revoke: since.revoke,
     pause: since.pauses,
+    exact: since.exactPauses,
+    shorten: since.keptPauses,
     retireGroup: since.lostGroups,
     owners: since.owners,
     expression: since.scheduleExpressions,
@@ -85,4 +87,12 @@ t.test('a forced close of a session is sent again without `force` if the node re
     world.sent.map(({ path }) => path),
     ['/v1/sessions/s-1?force=true', '/v1/sessions/s-1'],
   )
+})
+
+t.test('an exact pause is never sent to an older node as a prefix', async (t) => {
+  const { world, operations } = start(() => problem(400, 'invalid_request', { field: 'exact' }))
+  const scope = { name: 'cache/*', isPrefix: false }
+  const explained = { code: 'invalid_request', message: /ends in \* or \/ needs cluster version 11/ }
+  await t.rejects(world.run(operations.pause(scope, { durationMs: 1000 })), explained)
+  await t.rejects(world.run(operations.resume(scope, {})), explained)
 })

@@ -103,3 +103,16 @@ t.test(
     t.same(a.partitions, ['x'])
   },
 )
+
+t.test('an exact pause keeps only its own partition from moving', async (t) => {
+  const { cluster, join, view } = await groupOf(t)
+  const names = ['logs/', 'logs/a', 'logs/b', 'logs/c']
+  const first = join('a', names)
+  await cluster.untilBalanced([first])
+  for (const lock of ['orders/partitions/logs/', 'orders/partitions/']) await first.client.pause(lock, { exact: true })
+  const second = join('b', names)
+  await cluster.advance(30_000)
+  t.match(await view(), { paused: 1, running: 4 })
+  t.ok(first.partitions.includes('logs/'))
+  t.ok(second.partitions.length > 0)
+})

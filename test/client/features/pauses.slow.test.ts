@@ -94,3 +94,58 @@ t.test('waiting for the holders fails if the pause ends first', async (t) => {
   const paused = cluster.as('ops').pause('x', { durationMs: 5000, waitMs: Infinity })
   await t.rejects(cluster.until(paused), { code: 'wait_timeout', message: /the pause of x has ended/ })
 })
+
+for (const [name, neighbor] of [
+  ['*', 'billing'],
+  ['cache/*', 'cache/users'],
+  ['reports/', 'reports/daily'],
+] as const) {
+  t.test(`an exact pause of ${name} revokes and withholds only that lock`, async (t) => {
+    await using cluster = await start()
+    const ops = cluster.as('ops')
+    const app = cluster.as('app')
+    const held = await cluster.until(Promise.all([app.acquire(name), app.acquire(neighbor)]))
+    const pause = { scope: `${name} (exact)`, lock: name }
+    t.match(await cluster.until(ops.pause(name, { exact: true, revoke: true })), { ...pause, revoked: 1 })
+    t.match(await cluster.until(app.inspect(name)), { pause })
+    t.match(await cluster.until(app.inspect(neighbor)), { pause: undefined, holders: [{ revoked: undefined }] })
+    await cluster.until(Promise.allSettled([held[0].release()]))
+    t.match(await cluster.until(ops.pause(name, { exact: true, waitMs: 1000 })), pause, 'the neighbor is not awaited')
+    t.equal(await cluster.until(app.tryAcquire(name)), null)
+
+    t.match(await cluster.until(ops.resume(name)), { resumed: null, remaining: [pause] }, 'the prefix is another scope')
+    await cluster.until(ops.pause(name))
+    t.match(await cluster.until(ops.resume(name, { exact: true })), {
+      resumed: pause,
+      remaining: [{ lock: undefined }],
+    })
+  })
+}
+
+t.test('an exact pause needs the permission for that lock', async (t) => {
+  await using cluster = await start()
+  const team = cluster.as('team')
+  await t.rejects(cluster.until(team.pause('solo*', { exact: true })), { code: 'forbidden' })
+  await t.rejects(cluster.until(team.resume('solo*', { exact: true })), { code: 'forbidden' })
+  t.match(await cluster.until(team.pause('team/*', { exact: true })), { lock: 'team/*' })
+  t.match(await cluster.until(team.pause('solo', { exact: true })), { scope: 'solo', lock: undefined })
+  t.same(await cluster.until(cluster.as('reader').listPauses()), [])
+})
+
+t.test('a short pause keeps a freeze and still revokes, and shortens it only on request', async (t) => {
+  await using cluster = await start()
+  const team = cluster.as('team')
+  const app = cluster.as('app')
+  await cluster.until(app.acquire('team/a'))
+  await cluster.until(cluster.as('ops').pause('team/', { reason: 'freeze' }))
+  const freeze = { scope: 'team/', identity: 'ops', reason: 'freeze', endsAt: null }
+  const kept = await cluster.until(team.pause('team/*', { durationMs: 1000, revoke: true }))
+  t.match(kept, { ...freeze, previous: freeze, kept: true, revoked: 1 })
+  await cluster.advance(5000)
+  t.equal(await cluster.until(app.tryAcquire('team/b')), null)
+
+  const shortened = await cluster.until(team.pause('team/', { durationMs: 1000, shorten: true }))
+  t.match(shortened, { identity: 'team', endsInMs: 1000, previous: freeze, kept: undefined })
+  await cluster.advance(5000)
+  t.match(await cluster.until(app.tryAcquire('team/b')), { name: 'team/b' })
+})

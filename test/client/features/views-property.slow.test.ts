@@ -87,7 +87,11 @@ class World {
   async take(step: Step): Promise<void> {
     if (step.kind === 'start') this.#start(step)
     else if (step.kind === 'pause') {
-      await this.operator.pause(step.scope, { revoke: step.revoke, durationMs: step.isBrief ? 500 : hour })
+      await this.operator.pause(step.scope, {
+        revoke: step.revoke,
+        durationMs: step.isBrief ? 500 : hour,
+        shorten: true,
+      })
       if (step.isBrief) this.paused.delete(step.scope)
       else this.paused.add(step.scope)
     } else if ('lock' in step) this.#end(step.kind, this.workOn(step.lock))

@@ -66,6 +66,8 @@ const samples: Record<OptionName, unknown> = {
   state: false,
   durationMs: 5000,
   revoke: true,
+  exact: true,
+  shorten: true,
 }
 /** Options that are only valid or observable together with another option, which both runs then get. */
 const companions: Partial<Record<string, object>> = {
@@ -74,6 +76,7 @@ const companions: Partial<Record<string, object>> = {
   keep: { once: 'a run' },
   retryMs: { once: 'a run' },
   healthyAfterMs: { retryMs: 100 },
+  shorten: { durationMs: 5000 },
   cause: { outcome: 'failed' },
   timeoutMs: { waitMs: 0 },
 }
@@ -126,8 +129,8 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
   adopt: (client, options) => client.adopt('x', 1, options),
   break: (client, options) => client.break('x', options),
   revoke: (client, options) => client.revoke('x', options),
-  pause: (client, options) => client.pause('x', options),
-  resume: (client, options) => client.resume('x', options),
+  pause: (client, options) => client.pause('x*', options),
+  resume: (client, options) => client.resume('x*', options),
   listPauses: (client, options) => client.listPauses(options),
   inspect: (client, options) => client.inspect('x', options),
   listLocks: (client, options) => client.listLocks('x', options).next(),

@@ -105,6 +105,7 @@ const makers: Makers = {
     owner: context.random.pick(texts),
     at: context.time,
     submittedAt: submittedAt(context),
+    mayShorten: context.time % 3 === 0 || undefined,
     ...scope(context),
   }),
   resume: (context) => {

@@ -144,6 +144,38 @@ t.test('pausing a scope again replaces its end, and keeps its start', async (t) 
   t.equal(table.state.pauses.length, 1)
 })
 
+for (const [what, durationMs] of Object.entries({ 'without an end': null, 'that ends later': 1001 })) {
+  t.test(`a shorter pause leaves a pause ${what} unchanged, and names it`, async (t) => {
+    const table = new Table().as('ops')
+    pause(table, 'deploy/', durationMs)
+    const before = table.state.pauses
+    const freeze = { scope: 'deploy/', identity: 'ops', endsInMs: durationMs }
+    t.match(pause(table.as('script'), 'deploy/*', 1000), { kept: true, pause: freeze, previous: freeze })
+    t.same(table.state.pauses, before)
+    table.at(1000)
+    t.match(table.acquire({ lock: 'deploy/web' }).result, { code: 'lock_held' })
+  })
+}
+
+t.test('a pause that ends no sooner replaces the earlier one, and names it', async (t) => {
+  const table = new Table().as('ops')
+  t.notOk('previous' in pause(table, 'x', 1000))
+  const result = pause(table.as('script'), 'x', 1000)
+  t.match(result, { pause: { identity: 'script' }, previous: { identity: 'ops' }, kept: undefined })
+})
+
+t.test('a pause is shortened on request, and always below version 11', async (t) => {
+  const table = new Table()
+  pause(table, 'x')
+  const details = { reason: null, owner: null, at: 0, submittedAt: table.state.time }
+  const { result } = table.send({ kind: 'pause', ...parseScope('x'), ...details, durationMs: 1000, mayShorten: true })
+  t.match(result, { pause: { endsInMs: 1000 }, previous: { endsInMs: null }, kept: undefined })
+
+  const older = new Table({ version: 10 })
+  pause(older, 'x')
+  t.match(pause(older, 'x', 1000), { pause: { endsInMs: 1000 }, previous: undefined })
+})
+
 for (const [what, quarantine] of Object.entries({
   'all locks': { durationMs: 9000, scopes: null },
   'a scope': { durationMs: 0, scopes: [{ name: 'x', isPrefix: false, durationMs: 9000 }] },

@@ -435,10 +435,8 @@ function* pause({ random, style, timeline, locks, history, operator: identity }:
   const paused = random.chance(0.2) ? locks : [random.pick(locks)]
   const scope = paused === locks ? '*' : paused[0]
   for (const lock of paused) history.pause(lock)
-  yield* caller.call(
-    { operation: 'pause', body: { scope, durationMs: random.whole(1, style.delayMaxMs) } },
-    { identity },
-  )
+  const durationMs = random.whole(1, style.delayMaxMs)
+  yield* caller.call({ operation: 'pause', body: { scope, durationMs, shorten: durationMs % 3 === 0 } }, { identity })
   if (random.chance(0.3)) return
   yield* sleep(timeline, random.exponential(500))
   yield* caller.call({ operation: 'resume', query: { scope } }, { identity })
