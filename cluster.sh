@@ -38,7 +38,8 @@ Membership:
 
 Backups:
   backup FILE         save a backup to a new file while the nodes keep running
-  restore FILE [3|5]  bootstrap a new cluster from a backup (wipe first)
+  restore FILE [3|5]  bootstrap a new cluster from a backup (wipe first); it
+                      grants no locks until the old leases have expired
 
 Environment:
   HOLDFAST_HTTP_BASE      node N serves clients on this port + N (default: 7100)
@@ -769,6 +770,20 @@ restore() {
   HOLDFAST_RESTORE=$(canonical_path "$file")
   export HOLDFAST_RESTORE
   up "${2:-}"
+  explain_quarantine
+}
+
+# Says how long a restored cluster withholds its locks, and how to end that.
+explain_quarantine() {
+  local quarantine settings=
+  # The identities in the backup may deny this script the call.
+  quarantine=$(holdfast quarantine 2>/dev/null) || quarantine='by default, the quarantine lasts at least 30s'
+  [[ $quarantine != *'not in quarantine'* ]] || return 0
+  say "Locks are withheld until the leases of the old cluster have expired: $quarantine"
+  say 'If their holders have stopped, end the quarantine now:'
+  if [[ $scheme == https ]]; then settings="source $(printf %q "$dir/env") && HOLDFAST_KEY_FILE=$(printf %q "$dir/admin.key") "
+  elif ((http_base != 7100)); then settings="HOLDFAST_ENDPOINTS=$(url "${nodes:0:1}") "; fi
+  suggest_cli "${settings}holdfast quarantine --shorten-to 0"
 }
 
 need_cluster() { ((size > 0)) || fail "no cluster in $dir. Run ./cluster.sh up to start one"; }

@@ -206,7 +206,7 @@ function readCompaction(text: (flag: string, defaultValue: string) => string): C
 }
 
 function readRestorePolicy(text: (flag: string, defaultValue: string) => string): RestorePolicy {
-  const quarantine = text('restore-quarantine-ms', '0')
+  const quarantine = text('restore-quarantine-ms', 'auto')
   return {
     keepsRuns: !parseSwitch('restore-drop-runs', text('restore-drop-runs', 'false')),
     quarantine:

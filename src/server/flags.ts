@@ -74,7 +74,7 @@ const optionGroups: Readonly<Record<string, readonly Option[]>> = {
       value: 'ms',
       meaning:
         'with `--restore`: how long the new cluster grants nothing, so that old leases expire; `auto` for the largest TTL plus lock delay of the identities that may hold a lock, and at least 30 s',
-      byDefault: '0',
+      byDefault: 'auto',
     },
     {
       flag: 'restore-drop-runs',

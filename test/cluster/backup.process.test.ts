@@ -6,12 +6,11 @@ import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 
-const jump = 10 ** 12
-
 const old = await ProcessCluster.start(t, 1)
 const file = join(old.directory, 'of-the-old.backup')
 const o1 = old.node('n1')
 let session = ''
+let heldToken = 0
 let lastToken = 0
 
 async function acquire(node: ClusterNode, lock: string, body: object = {}): Promise<number> {
@@ -20,7 +19,7 @@ async function acquire(node: ClusterNode, lock: string, body: object = {}): Prom
 
 t.test('a running node writes a backup while it serves other clients', async (t) => {
   session = String((await callCluster(`${o1.url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body['session'])
-  await acquire(o1, 'held', { session })
+  heldToken = await acquire(o1, 'held', { session })
   for (let n = 0; n < 50; n++) lastToken = await acquire(o1, `lock-${n}`, { ttlMs: 600_000 })
   const [response, meanwhile] = await Promise.all([fetch(`${o1.url}/v1/backup`), acquire(o1, 'meanwhile', { session })])
   t.equal(response.status, 200)
@@ -36,7 +35,7 @@ t.test('a cluster restored from a backup gives higher tokens, and old sessions a
   for (let n = 0; n < 20; n++) lastToken = await acquire(o1, `later-${n}`)
   const young = await ProcessCluster.prepare(t, 2)
   const restoredAt = Date.now()
-  for (const node of young.nodes) node.start({ restore: file })
+  for (const node of young.nodes) node.start({ restore: file, 'restore-quarantine-ms': '0' })
   await Promise.all(young.nodes.map((node) => node.ready()))
   const y1 = young.node('n1')
   const y2 = young.node('n2')
@@ -50,7 +49,7 @@ t.test('a cluster restored from a backup gives higher tokens, and old sessions a
     status: 410,
     body: { code: 'session_ended' },
   })
-  t.match(await callCluster(lockUrl(y2.url, 'held', 'check'), { body: { token: 1 } }), {
+  t.match(await callCluster(lockUrl(y2.url, 'held', 'check'), { body: { token: heldToken } }), {
     body: { valid: false, holders: { length: 0 } },
   })
   t.match(await callCluster(lockUrl(y2.url, 'lock-1', 'release'), { body: { token: lastToken } }), {
@@ -58,7 +57,7 @@ t.test('a cluster restored from a backup gives higher tokens, and old sessions a
     body: { code: 'token_stale' },
   })
   const token = await acquire(y1, 'held')
-  t.ok(token > jump && token > lastToken, `${token}`)
+  t.ok(token > lastToken, `${token}`)
   t.ok(token > 1000 * restoredAt, 'also above the tokens of a cluster that was restored earlier from this file')
 
   // It can be restarted with the same flags, and also without the file.

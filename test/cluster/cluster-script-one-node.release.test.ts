@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSy
 import { createServer } from 'node:net'
 import { dirname, join } from 'node:path'
 import t from 'tap'
+import { pathWithCli } from '../support/docs/pages.ts'
 import { call, callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { prepareScript, script } from './cluster-script.ts'
@@ -72,6 +73,21 @@ t.test('backup does not overwrite a file, and restore needs a file and does not 
   t.match(await run('backup'), { code: 1, err: /missing file name/ })
   t.match(await run('restore', file), { code: 1, err: /already contains data/ })
   t.match(await run('restore', `${file}.none`), { code: 1, err: /backup file .* does not exist/ })
+})
+
+t.test('restore says how long locks are withheld, and its command ends that', { timeout: 120_000 }, async (t) => {
+  const acquire = () => callCluster(lockUrl(url(1), 'billing', 'acquire'), { body: { ttlMs: 600_000 } })
+  const token = tokenIn(await acquire())
+  const file = join(elsewhere, 'held.backup')
+  await run('backup', file)
+  await run('wipe')
+  const { code, out, err } = await run('restore', file, '1')
+  t.equal(code, 0, err)
+  t.match(out, /the quarantine ends in (9m|10m00s)/)
+  t.match(await acquire(), { status: 423, body: { detail: /quarantine/ } })
+  const [command = ''] = /^.* holdfast quarantine .*$/m.exec(out) ?? []
+  execFileSync('bash', ['-c', command], { env: { ...environment, PATH: pathWithCli(join(elsewhere, 'cli')) } })
+  t.ok(tokenIn(await acquire()) > token)
 })
 
 t.test('unknown commands and nodes are rejected', async (t) => {

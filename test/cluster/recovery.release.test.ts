@@ -28,7 +28,7 @@ t.test('a data directory is backed up only while its node is stopped', async (t)
 })
 
 t.test('the quarantine and the runs of a restore survive a restart without the backup', async (t) => {
-  restored.start({ restore, 'restore-quarantine-ms': 'auto' })
+  restored.start({ restore })
   await restored.ready()
   await restored.kill()
   restored.start()

@@ -6,7 +6,7 @@ import { exitCodes } from '../../src/server/exit-codes.ts'
 import { readRestorable } from '../../src/server/restore-file.ts'
 import { BackupEncoder } from '../../src/storage/backup-format.ts'
 import { someBootstrapRecord } from '../storage/builders.ts'
-import { call, callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { call, callCluster, lockUrl } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
@@ -56,5 +56,5 @@ t.test('members do not bootstrap a cluster unless all are given the same backup'
   await without.stop()
   without.start({ restore: file })
   await Promise.all(cluster.nodes.map((node) => node.ready()))
-  t.ok(tokenIn(await callCluster(lockUrl(without.url, 'a', 'acquire'), { body: {} })) > 10 ** 12)
+  t.match(await callCluster(lockUrl(without.url, 'a', 'acquire'), { body: {} }), { body: { detail: /quarantine/ } })
 })

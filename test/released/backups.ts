@@ -39,6 +39,10 @@ export async function expectRestore(
   const member = cluster.member(0)
   t.has(await member.post(`/v1/sessions/${session}/renew`), { status: 410 })
   t.has(await member.post(`${lock}/release`, { token }), { status: 412 })
+  if (build === current) {
+    t.match(await member.post(`${lock}/acquire`), { status: 423, body: { detail: /quarantine/ } })
+    await member.post('/v1/cluster/quarantine/shorten', { remainingMs: 0 })
+  }
   t.ok(tokenIn(await member.post(`${lock}/acquire`)) > token, 'fencing tokens keep growing')
   if (build === current && isAtLeast(release, '0.2.0')) await expectRunDone(t, member)
 }

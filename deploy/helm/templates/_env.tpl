@@ -47,7 +47,6 @@ replaced variable itself stands for the chart's value.
 {{- end }}
 {{- if .Values.restore }}
 - { name: HOLDFAST_RESTORE, value: /var/lib/holdfast/restore.backup }
-- { name: HOLDFAST_RESTORE_QUARANTINE_MS, value: auto }
 {{- end }}
 {{- if .Values.ipv6 }}
 - { name: HOLDFAST_HTTP, value: '[::]:7100' }

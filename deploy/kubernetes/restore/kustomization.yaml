@@ -14,5 +14,4 @@ patches:
               - name: holdfast
                 env:
                   - { name: HOLDFAST_RESTORE, value: /var/lib/holdfast/restore.backup }
-                  - { name: HOLDFAST_RESTORE_QUARANTINE_MS, value: auto }
                   - { name: HOLDFAST_JOIN, $patch: delete }

@@ -133,9 +133,9 @@ export function addQuarantine(program: Command): void {
     'holdfast quarantine --shorten-to 2m',
     'holdfast quarantine --shorten-to 0   # end it now',
   )
-    .summary('show or shorten the quarantine after a recovery')
+    .summary('show or shorten the quarantine after a restore or recovery')
     .description(
-      'A recovered cluster grants nothing until the leases of the lost cluster have expired. Shorten this quarantine only if their holders have stopped, or will have by then. It cannot be extended.',
+      'A restored or recovered cluster grants nothing until the leases of the lost cluster have expired. Shorten this quarantine only if their holders have stopped, or will have by then. It cannot be extended.',
     )
     .option('--shorten-to <duration>', 'end the quarantine after at most this time', duration({}))
   withCluster(command, async (cluster, flags: QuarantineFlags) => {
