@@ -321,6 +321,7 @@ function nodeSetup(config: Config, restored: Restorable | null): NodeOptions {
     releaseInfo: { release: ownRelease, maxVersion: newestClusterVersion },
     finalizeAfterMs: config.finalizeAfterMs,
     restored,
+    countsFromClock: true,
   }
 }
 

@@ -36,9 +36,9 @@ export type ClusterTime = Brand<number, 'ClusterTime'>
  */
 export type ClusterVersion = Brand<number, 'ClusterVersion'>
 
-/** Fencing token, from one store-wide counter that starts at 1. No token is issued twice. */
+/** Fencing token, from one store-wide counter. No token is issued twice. */
 export type Token = Brand<number, 'Token'>
-/** Arrival order of requests and sessions, from one store-wide counter that starts at 1. */
+/** Arrival order of requests and sessions, from one store-wide counter. */
 export type Sequence = Brand<number, 'Sequence'>
 /** 1-512 bytes of UTF-8 without control characters and byte order marks; compared byte by byte. */
 export type LockName = Brand<string, 'LockName'>

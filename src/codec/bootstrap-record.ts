@@ -14,11 +14,14 @@ export interface InitialMember {
 export interface BootstrapRecord {
   readonly clusterId: ClusterId
   readonly members: readonly InitialMember[]
-  /** The cluster's initial replicated limits: positive integers by name. */
+  /** The cluster's initial replicated limits, and possibly `firstCounterKey`: positive integers by name. */
   readonly limits: Readonly<Record<string, number>>
   /** Null unless the cluster was restored from a backup. */
   readonly restored: RestoreOrigin | null
 }
+
+/** The key in `limits` that holds the first token and sequence number of a cluster that counts from the clock. */
+export const firstCounterKey = 'firstCounter'
 
 /** The origin of a cluster restored from a backup, and the values at which its counters resume. */
 export interface RestoreOrigin {

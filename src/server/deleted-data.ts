@@ -22,7 +22,7 @@ const markerFile = 'DELETED'
 const lostWritesAdvice =
   'Otherwise this node has lost acknowledged writes. If a quorum of other members has its data, start this node with ' +
   'an empty directory and --join, and it logs how to replace the member. If not, recover from quorum loss: a new ' +
-  'cluster would issue fencing token 1 again.'
+  'cluster would grant locks that are still held.'
 
 /**
  * Call `waitUntilQuiet` first. A node that was asked to stop leaves no marker, because scripts reset a node by stopping it
@@ -42,7 +42,7 @@ export function handleDeletion(
     return { code: 'write_failed', message, advice }
   }
   if (config.isDisposable) {
-    const advice = `Once ${directory} is gone, the next start creates a new cluster, whose fencing tokens begin at 1.`
+    const advice = `Once ${directory} is gone, the next start creates a new cluster.`
     return { code: 'damaged', message, advice }
   }
   const wouldBootstrap = config.join.length === 0 && !config.noBootstrap

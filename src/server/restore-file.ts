@@ -9,7 +9,7 @@ import { scopeText } from '../lockfsm/state/scopes.ts'
 import { defaultLimits } from '../lockfsm/state/state.ts'
 import { keysWithoutTtlWarning } from '../node/membership/old-leases.ts'
 import type { LeaseSummary, OldPermissions } from '../node/membership/old-leases.ts'
-import { defaultRestorePolicy, isRestoredFrom, restore, restoreJump } from '../node/membership/restore.ts'
+import { isRestoredFrom, restore, restoreJump } from '../node/membership/restore.ts'
 import type { Restorable, RestorePolicy } from '../node/membership/restore.ts'
 import { hashBackup, readBackup } from '../storage/backup-reader.ts'
 import type { BackupPart } from '../storage/backup-format.ts'
@@ -130,7 +130,7 @@ export async function verifyBackup(path: string): Promise<VerifiedBackup> {
       yield part
     }
   }
-  const source = { path, sha256, parts: parts() }
-  const { from, firstToken } = await restore({ ...source, limits: defaultLimits, policy: defaultRestorePolicy })
+  const policy: RestorePolicy = { keepsRuns: true, quarantine: 'auto' }
+  const { from, firstToken } = await restore({ path, sha256, parts: parts(), limits: defaultLimits, policy })
   return { sha256, clusterId: from, index, nextToken: firstToken - restoreJump }
 }

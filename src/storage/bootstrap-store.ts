@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { asError, assert } from '../base/assert.ts'
 import { asSequence, asToken } from '../base/ids.ts'
+import { firstCounterKey } from '../codec/bootstrap-record.ts'
 import type { BootstrapRecord, InitialMember, RestoreOrigin } from '../codec/bootstrap-record.ts'
 import {
   formatChecksummed,
@@ -25,7 +26,8 @@ export interface BootstrapStore {
   write(record: BootstrapRecord, done: (error: Error | null) => void): void
 }
 
-const version = 2
+/** A release that would ignore a record's first counter, and issue other tokens than its peers, must not open the file. */
+const versions = { plain: 2, withFirstCounter: 3 }
 
 export class BootstrapFile implements BootstrapStore {
   readonly #path: string
@@ -47,7 +49,8 @@ export class BootstrapFile implements BootstrapStore {
     const fields = parseChecksummed(text)
     if (fields === null) throw damaged(this.#path, 'its checksum is wrong')
     const found = fields['version']
-    if (found !== version) throw new FormatVersionError(this.#path, 'this file', { found, known: version })
+    if (found !== versions.plain && found !== versions.withFirstCounter)
+      throw new FormatVersionError(this.#path, 'this file', { found, known: versions.withFirstCounter })
     const clusterId = toClusterId(fields['clusterId'])
     const members = toMembers(fields['members'])
     const limits = toLimits(fields['limits'])
@@ -62,6 +65,7 @@ export class BootstrapFile implements BootstrapStore {
     assert(!this.#isWriting && this.read() === null, 'a cluster is bootstrapped once')
     this.#isWriting = true
     const members = record.members.map(({ id, diskId }) => ({ id, incarnation: diskId }))
+    const version = firstCounterKey in record.limits ? versions.withFirstCounter : versions.plain
     const text = formatChecksummed({ version, ...record, members })
     const written = makeDirectory(dirname(this.#path)).then(() => writeDurably(this.#path, text))
     // nextTick runs `done` outside the promise chain, so that an error it throws is an ordinary uncaught exception.

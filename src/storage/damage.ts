@@ -34,7 +34,7 @@ export function damaged(where: string, found: string, cause?: unknown): DamagedE
   const advice =
     `${adviceToCopyAgain}. Otherwise, this node must not rejoin the cluster with this disk. Do not repair the data ` +
     'directory: move it away and start the node with an empty one. The node will then log how to replace the member. ' +
-    'Without a quorum of other members, recover from quorum loss instead: a new cluster would issue fencing token 1 again'
+    'Without a quorum of other members, recover from quorum loss instead: a new cluster would grant locks that are still held'
   return new DamagedError({ finding: `${where} is damaged: ${found}`, advice }, cause === undefined ? {} : { cause })
 }
 

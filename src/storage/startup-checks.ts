@@ -4,7 +4,7 @@
 // other combination means data loss.
 //
 // The critical case is a bootstrap file with an empty log. If such a node passed as new, two of them out of three would
-// bootstrap a second cluster, whose fencing tokens would restart at 1 (H27).
+// bootstrap a second cluster, which would grant the same locks (H27).
 //
 // The remaining checks verify that the state database matches the log.
 import type { ChainHash, Index, Term } from '../base/ids.ts'

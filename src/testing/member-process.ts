@@ -2,7 +2,9 @@
 // timers or callbacks run.
 import type { NodeId } from '../base/ids.ts'
 import type { Failure, Host, Timer } from '../node/host/host.ts'
+import { newDiskId } from '../node/host/process-host.ts'
 import type { RandomSource } from './random.ts'
+import { RealTime, systemClockMs } from './time.ts'
 import type { Time } from './time.ts'
 
 export class MemberProcess implements Host {
@@ -53,7 +55,7 @@ export class MemberProcess implements Host {
   }
 
   newDiskId(): string {
-    return this.#random.randomId()
+    return this.#time instanceof RealTime ? newDiskId(systemClockMs()) : this.#random.randomId()
   }
 
   report(): void {

@@ -61,7 +61,7 @@ t.test(
     await node.stop()
     t.match(
       node.log,
-      /Z debug n1 acquire\w*: ok \{"address":"127.0.0.1.*"lock":"b".*"token":2/,
+      new RegExp(`Z debug n1 acquire\\w*: ok \\{"address":"127.0.0.1.*"lock":"b".*"token":${before + 1}`),
       'debug shows who got what',
     )
     t.match(node.log, /Z debug n1 the cluster version is now/, 'what is applied again is no news')

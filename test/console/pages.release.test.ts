@@ -3,7 +3,7 @@ import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { findings } from './accessibility.ts'
 import { column, launch, open, sizes, tooWide, visit } from './browser.ts'
-import { addDeadlock, fill, pages } from './sample-data.ts'
+import { addDeadlock, fill, pages, pagesWith } from './sample-data.ts'
 
 t.setTimeout(600_000)
 
@@ -12,15 +12,15 @@ t.teardown(() => browser.close())
 const cluster = await TestCluster.start()
 t.teardown(() => cluster.stop())
 const [url = ''] = cluster.endpoints
+const session = await fill(url)
 
 t.test('every page is accessible and as wide as its window, light and dark, wide and narrow', async (t) => {
-  await fill(url)
   for (const [viewport, colorScheme] of [
     [sizes.wide, 'light'],
     [sizes.narrow, 'dark'],
   ] as const) {
     const page = await open(t, browser, url, { viewport, colorScheme })
-    for (const [name, place] of Object.entries(pages)) {
+    for (const [name, place] of Object.entries(pagesWith(session))) {
       await visit(page, place)
       t.same(await findings(page), [], `${name}, ${colorScheme}`)
       t.same(await page.evaluate(tooWide), [], `${name} fits`)
@@ -110,9 +110,9 @@ t.test('copy buttons work with the Clipboard API, and without it as on a page wi
     await page.getByRole('button', { name }).and(page.locator('.copied')).waitFor()
     return page.evaluate('realClipboard.readText()')
   }
-  await visit(page, pages.session)
+  await visit(page, pagesWith(session).session)
   await page.evaluate('void (globalThis.realClipboard = navigator.clipboard)')
-  t.equal(await copy('Copy session ID'), 's-1')
+  t.equal(await copy('Copy session ID'), session)
   await page.evaluate(`void Object.defineProperty(navigator, 'clipboard', { value: undefined })`)
   await visit(page, pages.lock)
   t.equal(await copy('Copy lock name'), 'import/orders')

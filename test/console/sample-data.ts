@@ -3,7 +3,7 @@ import { call, lockUrl } from '../support/processes/http-client.ts'
 
 const ttlMs = 1_800_000
 
-/** The route and heading of every kind of page, for a cluster populated by `fill`. */
+/** The route and heading of the pages with a fixed route, for a cluster populated by `fill`. */
 export const pages = {
   cluster: { place: '', heading: 'All 3 members are up' },
   locks: { place: 'locks', heading: 'Locks' },
@@ -15,7 +15,11 @@ export const pages = {
   partitions: { place: 'partitions', heading: 'Partitions' },
   group: { place: 'group?name=orders', heading: 'orders' },
   sessions: { place: 'sessions', heading: 'Sessions' },
-  session: { place: 'session?id=s-1', heading: 'web-1' },
+}
+
+/** All pages, including that of a session with the name `web-1`. */
+export function pagesWith(session: string) {
+  return { ...pages, session: { place: `session?id=${session}`, heading: 'web-1' } }
 }
 
 /** Opens a session, and returns its id. */
@@ -39,8 +43,11 @@ export function take(url: string, lock: string, options: object = {}): Promise<u
   })
 }
 
-/** Fills the cluster behind `url`. `pause` is called after each acquire, so that their times can differ. */
-export async function fill(url: string, pause: () => unknown = () => {}): Promise<void> {
+/**
+ * Fills the cluster behind `url`, and returns the session of `web-1`. `pause` is called after each acquire, so that their
+ * times can differ.
+ */
+export async function fill(url: string, pause: () => unknown = () => {}): Promise<string> {
   const sessions = new Map<string, string>()
   for (const name of 'web-1 web-2 web-3 billing-1 billing-2 scheduler-a scheduler-b importer-1 importer-2'.split(' '))
     sessions.set(name, await openSession(url, name, { host: `${name}.example`, release: '4.18.2' }))
@@ -81,6 +88,7 @@ export async function fill(url: string, pause: () => unknown = () => {}): Promis
   })
   for (let shard = 0; shard < 4; shard++) await by(`web-${1 + (shard % 3)}`, `search/shard-${shard}`)
   await addGroup(url)
+  return sessions.get('web-1') ?? ''
 }
 
 /** Adds the group `orders`, as its workers would have written it. Two of its six partitions are not running. */

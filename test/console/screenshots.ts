@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Page, Route } from 'playwright-core'
 import { TestCluster } from '../../src/testing/index.ts'
 import { launch, sizes, visit } from './browser.ts'
-import { addDeadlock, fill, pages } from './sample-data.ts'
+import { addDeadlock, fill, pages, pagesWith } from './sample-data.ts'
 import { startKeyedNode } from './keyed-node.ts'
 
 const directory = 'build/screenshots'
@@ -16,12 +16,12 @@ const schemes = ['light', 'dark'] as const
 mkdirSync(directory, { recursive: true })
 await using cluster = await TestCluster.start()
 await using browser = await launch()
-await fill(leaderUrl(), () => sleep(700))
+const session = await fill(leaderUrl(), () => sleep(700))
 const page = await browser.newPage()
 await page.goto(leaderUrl())
 if (process.argv.includes('--docs')) await shootForDocs()
 
-for (const [name, place] of Object.entries(pages)) {
+for (const [name, place] of Object.entries(pagesWith(session))) {
   await visit(page, place)
   await shoot(name)
 }

@@ -104,7 +104,8 @@ t.test('the program moves on from a hung first node, and finds the grant whose r
   const hung = await startProxy(t, endpoints[0])
   hung.back = { kind: 'cut' }
   const result = await startScript(t, blockBelow(program, [hung.url, ...endpoints])).ended
-  t.match(result, { code: 0, out: 'first step, with token 1\nsecond step, with token 1\n', err: '' })
+  t.match(result, { code: 0, out: bothSteps, err: '' })
+  t.match(result.out, /token \d{13}000\n/, 'the first token of a cluster is a whole millisecond')
   t.match(await inspect(), unused)
 })
 
@@ -210,6 +211,9 @@ t.test('the example of sessions prints what the guide shows, and closes its sess
   const { client, endpoints } = await startCluster(t)
   const heading = 'Sessions, ephemeral locks and sequence numbers'
   const out = printedCode({ page, heading, language: 'text' })
-  t.same(await startScript(t, blockBelow(heading, endpoints)).ended, { code: 0, out, err: '' })
+  // The first counter of a cluster is a whole millisecond, so only the last three digits are the same in every run.
+  const withoutTime = (text: string): string => text.replaceAll(/\d{13}(?=\d{3}\b)/g, '')
+  const result = await startScript(t, blockBelow(heading, endpoints)).ended
+  t.same({ ...result, out: withoutTime(result.out) }, { code: 0, out: withoutTime(out), err: '' })
   t.match(await client.inspect('red'), unused)
 })

@@ -54,7 +54,6 @@ export const programTests: ByPageAndLanguage = {
     go: 'test/web-requests/go.release.test.ts',
     java: 'test/web-requests/spring.release.test.ts',
   },
-  'operations/backups.md': { sh: 'test/cluster/empty-backup.release.test.ts' },
   'operations/install/container.md': {
     sh: 'test/install/debian/image.release.test.ts',
     dockerfile: 'test/install/debian/image.release.test.ts',
@@ -89,7 +88,6 @@ export const notRun: ByPageAndLanguage = {
     python: 'It is one call, which the Python guide has in a whole program.',
     java: 'It is one call, which the Java guide has in a whole method.',
   },
-  'guides/testing.md': { sql: 'The Python fixture of the same page runs this statement.' },
   'operations/access-control.md': {
     sh: 'It needs an installed node. test/cli/access.process.test.ts tests its commands.',
   },

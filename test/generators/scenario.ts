@@ -11,7 +11,7 @@ import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
 import { commandsBelow } from '../support/docs/pages.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { call } from '../support/processes/http-client.ts'
+import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
@@ -58,22 +58,24 @@ export class Project {
 
   /** Checks the compiled program. Its last arguments are a URL, the name of a lock and the waiter's request ID. */
   async check(t: Test, program: string, ...args: readonly string[]): Promise<void> {
-    t.equal(await this.run(program, ...args, this.#url, lock, requestId), transcript(1, 'token_stale'), 'this release')
+    const first = tokenIn(await call(lockUrl(this.#url, 'first', 'acquire'), { body: {} })) + 1
+    const current = await this.run(program, ...args, this.#url, lock, requestId)
+    t.equal(current, transcript(first, 'token_stale'), 'this release')
 
     const later = await startLaterRelease(t, this.#url)
     const output = await this.run(program, ...args, later.url, lock, `${requestId}-2`)
-    t.equal(output, transcript(3, 'future_code'), 'a release with a new field, enum value and error code')
+    t.equal(output, transcript(first + 2, 'future_code'), 'a release with a new field, enum value and error code')
 
     const path = `/v1/locks/${encodeURIComponent(lock)}`
     const wait = { requestId: `${requestId}-2`, ttlMs: 600_000, waitMs: 600_000, pollMs: 100 }
     const expected = [
       [`${path}/acquire`, { ttlMs: 600_000 }],
       [`${path}/acquire`, wait],
-      [`${path}/renew`, { token: 3 }],
-      [`${path}/release`, { token: 3 }],
+      [`${path}/renew`, { token: first + 2 }],
+      [`${path}/release`, { token: first + 2 }],
       [`${path}/acquire`, wait],
-      [`${path}/release`, { token: 4 }],
-      [`${path}/renew`, { token: 4 }],
+      [`${path}/release`, { token: first + 3 }],
+      [`${path}/renew`, { token: first + 3 }],
     ]
     t.strictSame(later.requests, expected, 'the client sends only the fields that the program sets')
     t.match((await call(this.#url + path, { method: 'GET' })).body, { holders: [], queueLength: 0 }, 'the lock is free')

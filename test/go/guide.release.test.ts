@@ -15,7 +15,7 @@ const [program = '', ...functions] = [...guide.matchAll(/^```go\n(.*?)^```$/gms)
 const env = { HOLDFAST_ENDPOINTS: (await ProcessCluster.start(t, 1)).node('n1').url }
 
 t.test('the program runs in a project that has installed the client', { ...options }, async (t) => {
-  t.equal(await run([await buildProject(t, program)], root, env), 'sending invoices with fencing token 1\n')
+  t.match(await run([await buildProject(t, program)], root, env), /^sending invoices with fencing token \d{16}\n$/)
 })
 
 testExample(t, 'go-workers', 'berta took over all partitions and the job')

@@ -80,7 +80,7 @@ for (const { major, java } of [jdk(17), jdk(25)]) {
 
   t.test(`the programs run on Java ${major}`, { ...options }, async (t) => {
     const { env } = await startServers(t)
-    t.equal(await run([...command, 'Invoices'], project, env), 'sending invoices with fencing token 1\n')
+    t.match(await run([...command, 'Invoices'], project, env), /^sending invoices with fencing token \d{16}\n$/)
 
     const { child, nextLine } = startProgram(t, [...command, 'Guide'], env)
     let missing = ['importing a.csv', 'leader: 10.0.0.7', 'announcing', 'report for', 'shard 11']
@@ -120,7 +120,7 @@ t.test('the first program runs in a Gradle project', { ...options }, async (t) =
   const { url } = (await ProcessCluster.start(t, 1)).node('n1')
   const env = { HOLDFAST_ENDPOINTS: url, JAVA_HOME: home, GRADLE_USER_HOME: temporaryDirectory(t) }
   const gradle = [join(environment, 'bin/gradle'), '--offline', '--no-daemon', '--quiet', 'run']
-  t.equal(await run(gradle, directory, env), 'sending invoices with fencing token 1\n')
+  t.match(await run(gradle, directory, env), /^sending invoices with fencing token \d{16}\n$/)
 })
 
 // The example also installs the client, so it must not run beside the installation above.

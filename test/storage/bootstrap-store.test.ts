@@ -1,11 +1,13 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import t from 'tap'
 import { AssertionFailure } from '../../src/base/assert.ts'
 import { asClusterId, asNodeId, asSequence, asToken } from '../../src/base/ids.ts'
 import { FormatVersionError } from '../../src/storage/damage.ts'
-import { formatChecksummed } from '../../src/storage/checksummed-json.ts'
+import { formatChecksummed, parseChecksummed } from '../../src/storage/checksummed-json.ts'
 import { BootstrapFile, type BootstrapStore } from '../../src/storage/bootstrap-store.ts'
+import { firstCounterKey } from '../../src/codec/bootstrap-record.ts'
 import type { BootstrapRecord, RestoreOrigin } from '../../src/codec/bootstrap-record.ts'
 import { DamagedError } from '../../src/storage/log-store.ts'
 import { MemoryDisk } from '../../src/testing/memory-disk.ts'
@@ -120,6 +122,20 @@ t.test('an intact file with invalid fields is damaged, but one of a later versio
     writeFileSync(path, formatChecksummed({ version: 2, ...fields }))
     t.throws(() => new BootstrapFile(path).read(), DamagedError, JSON.stringify(fields))
   }
-  writeFileSync(path, formatChecksummed({ version: 3, ...record }))
+  writeFileSync(path, formatChecksummed({ version: 4, ...record }))
   t.throws(() => new BootstrapFile(path).read(), FormatVersionError)
+})
+
+t.test('only a record with a first counter has a format that releases before 2.0.0 reject', async (t) => {
+  const counted = { ...someBootstrapRecord, limits: { [firstCounterKey]: 1_799_150_400_000_000 } }
+  for (const [record, version] of [
+    [someBootstrapRecord, 2],
+    [counted, 3],
+  ] as const) {
+    const path = join(temporaryDirectory(t), 'founding')
+    const file = new BootstrapFile(path)
+    await promisify(file.write.bind(file))(record)
+    t.match(parseChecksummed(readFileSync(path, 'utf8')), { version })
+    t.same(new BootstrapFile(path).read(), record)
+  }
 })

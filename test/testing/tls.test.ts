@@ -40,7 +40,7 @@ t.test('a client created outside the test cluster needs the CA certificate', asy
   await using cluster = await TestCluster.start({ nodes: 1, tls: { cert: Buffer.from(cert), key } })
   const { endpoints } = cluster
   await using trusting = new LockClient({ endpoints, caFile })
-  t.equal((await trusting.acquire('x')).token, 1)
+  t.equal((await trusting.acquire('x')).name, 'x')
   // Use a fake clock, so that the first TLS handshake cannot time out, and its failure uses up the call's timeout.
   const real = processEnvironment({ endpoints })
   const timeoutMs = 60_000

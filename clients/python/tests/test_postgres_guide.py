@@ -12,6 +12,20 @@ from support.processes import REPOSITORY, run_python
 
 pytestmark = pytest.mark.release
 
+CONFTEST = """
+import os
+import psycopg
+import pytest
+
+pytest_plugins = ["holdfast.testing"]
+
+
+@pytest.fixture
+def connection():
+    with psycopg.connect(os.environ["TEST_DATABASE_URL"], autocommit=True) as connection:
+        yield connection
+"""
+
 FURTHER_TESTS = """
 def test_with_a_node(holdfast_client, connection):
     for order in (17, 18):
@@ -63,7 +77,7 @@ def database(postgres, monkeypatch):
 @pytest.fixture
 def run_tests(tmp_path, monkeypatch):
     """A function that runs the application's tests whose names match, and returns the output of pytest."""
-    (tmp_path / "conftest.py").write_text(printed("Python", "python"))
+    (tmp_path / "conftest.py").write_text(CONFTEST)
     (tmp_path / "test_shipping.py").write_text(printed("Mock a lock", "python") + FURTHER_TESTS)
     (tmp_path / "holdfast").write_text(f'#!/bin/sh\nexec "{shutil.which("node")}" "{CLI}" "$@"\n')
     (tmp_path / "holdfast").chmod(0o755)
@@ -80,12 +94,3 @@ def test_the_tests_pass_twice(database, run_tests):
 def test_the_mock_needs_no_node(database, run_tests, tmp_path):
     (tmp_path / "holdfast").unlink()
     assert "\n1 passed, " in run_tests("test_a_former_holder_cannot_ship")
-
-
-def test_without_the_fixture_a_second_run_fails_until_the_tokens_are_reset(database, run_tests, tmp_path):
-    conftest = tmp_path / "conftest.py"
-    conftest.write_text(conftest.read_text().replace("TRUNCATE holdfast_tokens", "SELECT"))
-    assert "\n1 passed, " in run_tests("test_with_a_node")
-    assert "StaleToken: token_stale: token 1 is stale for orders" in run_tests("test_with_a_node")
-    database.execute(printed("Reset the tokens of a test database", "sql"))
-    assert "\n1 passed, " in run_tests("test_with_a_node")

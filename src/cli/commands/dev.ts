@@ -1,5 +1,5 @@
 // `holdfast dev`: runs a single-node cluster for development in this process, and exits with its parent process. The
-// data persists, because resources that check fencing tokens would reject tokens that restart at 1.
+// data persists, so that locks and job runs outlast a restart.
 import { once } from 'node:events'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'

@@ -29,8 +29,8 @@ export function createProcessHost(hooks: Pick<Host, 'report' | 'fatal' | 'expect
   }
 }
 
-export function newDiskId(): string {
-  return Date.now().toString(16).padStart(12, '0') + randomBytes(10).toString('hex')
+export function newDiskId(unixMs = Date.now()): string {
+  return unixMs.toString(16).padStart(12, '0') + randomBytes(10).toString('hex')
 }
 
 /** Reports the free space on the file system of `directory`, which must exist before the first poll. */

@@ -1,16 +1,18 @@
 // The bootstrap protocol (DESIGN 6, Identity). It runs once and needs every initial member. Each stores the same
 // bootstrap record (cluster id, members with their disk ids, limits), and none votes or serves until it knows that all
 // have stored it. From then on, a known node id with an empty disk is rejected and never votes. Otherwise two wiped
-// nodes out of three could bootstrap a second cluster whose tokens restart at 1 (H27).
+// nodes out of three could bootstrap a second cluster, which would grant the same locks (H27).
 //
 // There is no coordinator. The record is computed from the members' handshakes, so every member that has heard from all
 // the others computes the same one. This file makes the decisions; membership.ts does the I/O.
 import { createHash } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
 import type { RejectReason } from '../../codec/frame.ts'
 import type { BootstrapView, Handshake } from '../../codec/handshake.ts'
 import { asClusterId } from '../../base/ids.ts'
 import type { DiskId, NodeId } from '../../base/ids.ts'
 import type { BootstrapRecord, InitialMember, RestoreOrigin } from '../../codec/bootstrap-record.ts'
+import { hasClockOffer, withFirstCounter } from './first-counters.ts'
 import { withInitialCounters } from './restore.ts'
 import type { Restorable } from './restore.ts'
 
@@ -215,10 +217,15 @@ export class Bootstrap {
       id,
       diskId: id === self ? this.#diskId : (this.#peers.get(id)?.diskId ?? this.#diskId),
     }))
+    const views = [...this.#peers.values()].map(({ view }) => view)
+    // A member may have changed its release, and with it its offer, since a peer stored the record of these disks.
+    const stored = views.find(({ record }) => isDeepStrictEqual(record?.members, identified))?.record
+    if (stored !== undefined && stored !== null) return stored
     // The configured limits may differ; those of the first member apply to all.
     const [first] = members
     const firstLimits = first === undefined || first === self ? limits : (this.#peers.get(first)?.view.limits ?? limits)
-    return composeRecord(identified, firstLimits, restored)
+    const usesClock = restored === null && hasClockOffer(limits) && views.every((view) => hasClockOffer(view.limits))
+    return composeRecord(identified, usesClock ? withFirstCounter(firstLimits, identified) : firstLimits, restored)
   }
 }
 

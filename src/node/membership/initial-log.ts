@@ -1,5 +1,5 @@
-// The log with which a restored cluster starts, if it takes over more than counters. Every initial member computes
-// the same entries from the backup, and stores them in the write that completes its bootstrap. The first leader
+// The log with which a cluster starts, if it counts from the clock or takes over more than counters from a backup. Every
+// initial member computes the same entries, and stores them in the write that completes its bootstrap. The first leader
 // therefore has them, whichever member it is, and commits them before any client's command. Members that join later
 // receive them like all other entries, and need no backup.
 //
@@ -11,7 +11,7 @@ import { encodeCommand } from '../../codec/command.ts'
 import type { Command, PauseScope, ScopeDuration, WithActor } from '../../lockfsm/state/command.ts'
 import type { IdentitiesRecord } from '../../lockfsm/state/identities.ts'
 import type { RunRecord } from '../../lockfsm/state/run-record.ts'
-import { newestClusterVersion } from '../../lockfsm/state/version.ts'
+import { newestClusterVersion, since } from '../../lockfsm/state/version.ts'
 import type { Entry, HardState } from '../../raft/entry.ts'
 import type { StoredLog } from '../../storage/log-store.ts'
 
@@ -44,6 +44,21 @@ const revisionJump = 1_000_000
 const term = asTerm(1)
 const time = asClusterTime(0)
 const upgrade = { kind: 'versionRaised', version: newestClusterVersion } as const
+const hardState: HardState = { currentTerm: term, votedFor: null }
+
+/** Starts a cluster at a version that keeps out the releases that would count from 1 instead of from the clock. */
+export const clockCountersLog: InitialLog = {
+  hardState,
+  entries: [
+    {
+      index: asIndex(1),
+      term,
+      time,
+      payload: new Uint8Array(0),
+      note: { kind: 'versionRaised', version: since.clockCounters },
+    },
+  ],
+}
 
 export function isEmpty({ quarantineMs, pauses, runs, requiresAccess, identities }: CarriedState): boolean {
   return quarantineMs === 0 && pauses.length === 0 && runs.length === 0 && !requiresAccess && identities === null
@@ -69,7 +84,7 @@ export function initialLog(carried: CarriedState, sender: NodeId): InitialLog {
     const payload = encodeCommand({ commandId: { node: sender, epoch: asProcessEpoch(0), number }, command })
     return { index: asIndex(number), term, time, payload, ...(position === 0 && { note: upgrade }) }
   })
-  return { hardState: { currentTerm: term, votedFor: null }, entries }
+  return { hardState, entries }
 }
 
 /** A SHA-256 that differs whenever two nodes would write different entries, because of their flags or their releases. */
@@ -80,8 +95,8 @@ export function hashInitialLog(carried: CarriedState): string {
 }
 
 /** The content of a store that was opened empty, after the initial log was written to it. */
-export function withInitialLog(stored: StoredLog, { hardState, entries }: InitialLog): StoredLog {
-  const index = asIndex(1)
-  const spans = [{ term, firstIndex: index }]
-  return { ...stored, hardState, lastIndex: asIndex(entries.length), spans, notes: [{ index, note: upgrade }] }
+export function withInitialLog(stored: StoredLog, log: InitialLog): StoredLog {
+  const spans = [{ term, firstIndex: asIndex(1) }]
+  const notes = log.entries.flatMap(({ index, note }) => (note === undefined ? [] : [{ index, note }]))
+  return { ...stored, hardState: log.hardState, lastIndex: asIndex(log.entries.length), spans, notes }
 }

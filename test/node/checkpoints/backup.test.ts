@@ -5,14 +5,8 @@ import t from 'tap'
 import { onlyCounters } from '../membership/restorable.ts'
 import { asClusterId, asClusterTime, asDiskId, asIndex, asNodeId, asSequence, asToken } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
-import {
-  defaultRestorePolicy,
-  withInitialCounters,
-  firstCounters,
-  isRestoredFrom,
-  restore,
-  restoreJump,
-} from '../../../src/node/membership/restore.ts'
+import { firstCounters, withFirstCounter } from '../../../src/node/membership/first-counters.ts'
+import { withInitialCounters, isRestoredFrom, restore, restoreJump } from '../../../src/node/membership/restore.ts'
 import type { Restorable } from '../../../src/node/membership/restore.ts'
 import { hashBackup, readBackup } from '../../../src/storage/backup-reader.ts'
 import type { BootstrapRecord } from '../../../src/codec/bootstrap-record.ts'
@@ -34,7 +28,7 @@ async function restored(bytes: Buffer): Promise<Restorable> {
     sha256: await hashBackup(path),
     parts: readBackup(path),
     limits: defaultLimits,
-    policy: defaultRestorePolicy,
+    policy: { keepsRuns: true, quarantine: 0 },
   })
 }
 
@@ -338,6 +332,22 @@ t.test(
   },
 )
 
+t.test('S2 each restore of one backup of a young cluster starts from the clock, and so does a wipe', async (t) => {
+  const bootstrappedAt = (ms: number): BootstrapRecord => {
+    const members = disksOf(ms)
+    return { ...someBootstrapRecord, members, limits: withFirstCounter({}, members) }
+  }
+  const now = Date.UTC(2026, 11, 18)
+  const young = bootstrappedAt(now)
+  const node = new RecordedNode(young, firstCounters(young))
+  const backup = await restored(node.pullWhole(node.begin()))
+  const restores = [1000, 2000].map((later) => withInitialCounters(backup, disksOf(now + later)).firstToken)
+  t.same(
+    [...restores, firstCounters(bootstrappedAt(now + 3000)).token],
+    [1000, 2000, 3000].map((later) => (now + later) * 1000),
+  )
+})
+
 t.test('S2 a cluster whose counters 0.1.0 set ahead of the clock can also be restored twice', async (t) => {
   const foundedAt = Date.UTC(2026, 11, 18)
   const ahead = 9 * 86_400 * 1e6
@@ -347,7 +357,7 @@ t.test('S2 a cluster whose counters 0.1.0 set ahead of the clock can also be res
   const firsts = { firstToken: asToken(counters.token), firstSequence: asSequence(counters.sequence) }
   const node = new RecordedNode(
     { ...someBootstrapRecord, members, restored: { ...once, ...firsts } },
-    firstCounters({ restored: { ...once, ...firsts } }),
+    firstCounters({ limits: {}, restored: { ...once, ...firsts } }),
   )
   node.checkpoint()
   const backup = await restored(node.pullWhole(node.begin()))

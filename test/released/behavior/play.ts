@@ -3,6 +3,8 @@
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { firstCounters } from '../../../src/node/membership/first-counters.ts'
+import { BootstrapFile } from '../../../src/storage/bootstrap-store.ts'
 import { root } from '../../support/compiled.ts'
 import { RunningProcess } from '../../support/processes/command-line.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
@@ -11,6 +13,8 @@ import { fileOf, pythonPathOf, startScript } from '../builds.ts'
 import type { Build } from '../builds.ts'
 import { isSuccess } from './recordings.ts'
 import type { Recording, Result } from './recordings.ts'
+
+const countersPerScenarioMax = 10_000
 
 export async function play(t: Test, build: Build, steps: readonly string[]): Promise<Recording> {
   const player = new Player(t, build, await ProcessCluster.prepare(t, 3))
@@ -31,6 +35,8 @@ class Player {
   readonly #variables = new Map<string, string>()
   readonly #commonFlags: string[] = []
   #latest: Result | null = null
+  /** How far above 1 the cluster's tokens and session IDs started. Steps and results count them from 1. */
+  #counterOffset = 0
 
   constructor(t: Test, build: Build, layout: ProcessCluster) {
     this.#t = t
@@ -72,7 +78,8 @@ class Player {
   }
 
   #wordsOf(line: string): readonly string[] {
-    const text = line.replace(/ +# .*/, '').replaceAll(/\$(\w+)/g, (_, name: string) => {
+    const step = line.replace(/ +# .*/, '').replaceAll(/\bs-(\d+)/g, (_, id) => `s-${Number(id) + this.#counterOffset}`)
+    const text = step.replaceAll(/\$(\w+)/g, (_, name: string) => {
       const value = this.#variables.get(name)
       if (value === undefined) throw new Error(`$${name} is not defined`)
       return value
@@ -83,7 +90,15 @@ class Player {
   #store(step: string, result: Result): void {
     if (this.results.has(step)) throw new Error('the step is repeated; add a comment that says what is different')
     this.#latest = result
-    this.results.set(step, JSON.parse(JSON.stringify(result).replaceAll(this.#layout.directory, '$dir')))
+    const text = JSON.stringify(result).replaceAll(this.#layout.directory, '$dir')
+    this.results.set(step, JSON.parse(this.#countFromOne(text)))
+  }
+
+  #countFromOne(text: string): string {
+    return text.replaceAll(/(?<!\d)\d{16}(?!\d)/g, (digits) => {
+      const counted = Number(digits) - this.#counterOffset
+      return counted > 0 && counted <= countersPerScenarioMax ? String(counted) : digits
+    })
   }
 
   #node(id: string): ClusterNode {
@@ -101,6 +116,10 @@ class Player {
     })
     const exited = node.exited().then((code) => Promise.reject(new Error(`${id} exited with ${code}:\n${node.log}`)))
     await Promise.race([exited, this.#poll(['GET', `${node.url}/healthz`])])
+    if (id !== 'n1') return
+    const file = new BootstrapFile(join(node.directory, 'founding'))
+    const record = await until('n1 has stored its bootstrap record', async () => file.read())
+    if (record.restored === null) this.#counterOffset = firstCounters(record).token - 1
   }
 
   /** `let NAME = FIELD` reads a field of the latest output, and `let NAME = NODE PATTERN` a match in a node's log. */

@@ -7,7 +7,7 @@ record GrantedLock(String name, long token, Mode mode, Response response, Validi
   }
 
   /**
-   * Returns a request about this grant. It names the cluster, because tokens start again in a
+   * Returns a request about this grant. It names the cluster, because tokens can repeat in a
    * rebuilt one.
    */
   Request request(String action, Json fields) {
