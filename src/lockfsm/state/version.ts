@@ -32,11 +32,8 @@
 //   11       2.0.0    a session keeps the grant of a request whose queue position a response has reported; reads and
 //                     events do not show an unclaimed grant as held
 //                     jobs: a job's latest run is never evicted; a release without an outcome gives the run up
-<<<<<<< HEAD
 //                     a pause shortens an earlier one only on request, and can name one lock that ends in `*` or `/`
-=======
 //                     a cluster that is bootstrapped at this version starts its counters from the clock
->>>>>>> f1b04833 (node: start the tokens and session IDs of a new cluster from the clock)
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
@@ -79,10 +76,7 @@ export const since = {
   lostGroups: asClusterVersion(7),
   scheduleExpressions: asClusterVersion(9),
   fairEviction: asClusterVersion(10),
-<<<<<<< HEAD
   exactPauses: asClusterVersion(11),
   keptPauses: asClusterVersion(11),
-=======
   clockCounters: asClusterVersion(11),
->>>>>>> f1b04833 (node: start the tokens and session IDs of a new cluster from the clock)
 } as const
