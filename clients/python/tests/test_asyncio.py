@@ -84,8 +84,9 @@ async def test_canceling_a_task_withdraws_its_request(async_client, operator, na
 
 async def test_an_early_release_cancels_nothing(async_client, name):
     async with async_client.lock(name) as lock:
-        async with async_client.try_lock(name) as second:
-            assert second is None
+        with pytest.raises(holdfast.LockBusy, match=r"catch holdfast\.LockBusy"):
+            async with async_client.try_lock(name):
+                pytest.fail("the block ran without the lock")
         assert not await lock.lost.wait(0.01)
         await lock.release()
         await asyncio.sleep(0.01)

@@ -200,12 +200,13 @@ def test_beyond_the_grant_only_the_lock_delay_and_the_token_protect(
         else:
             clock.advance(7)
         await until_async(lambda: not holder.has_grant())
-        with client.try_lock(name) as successor:
-            assert not holder.has_left
-            if lock_delay:
-                assert successor is None
-            else:
+        if lock_delay:
+            with pytest.raises(holdfast.LockBusy):
+                client.acquire(name, wait=0)
+        else:
+            with client.try_lock(name) as successor:
                 assert successor.token > holder.lock.token
+        assert not holder.has_left
         await holder.end_step()
 
     holder.run(scenario)

@@ -7,6 +7,7 @@ import socket
 
 import pytest
 
+import holdfast
 from holdfast._http import Connection, HttpResponse, parse_simple_response
 from holdfast._settings import Endpoint
 from support.waiting import TIMEOUT, in_thread
@@ -138,5 +139,5 @@ def test_a_request_that_exceeds_the_buffer_of_its_socket_arrives_whole_and_gets_
 
 def test_the_responses_of_a_real_node_need_no_http_client(client, clock, name, monkeypatch):
     monkeypatch.delattr(http.client, "HTTPResponse")
-    with client.lock(name), client.try_lock(name) as second:
-        assert second is None
+    with client.lock(name), pytest.raises(holdfast.LockBusy):
+        client.acquire(name, wait=0)

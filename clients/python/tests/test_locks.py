@@ -37,25 +37,39 @@ def test_a_holder_has_a_name_and_its_options_reach_the_cluster(client, operator,
     assert [each["actualMode"] for each in operator.holders(name)] == ["resting"]
 
 
+def test_a_try_lock_runs_its_block_or_function_only_with_the_lock(client, operator, name):
+    @client.try_lock(name)
+    def count_holders():
+        return len(operator.holders(name))
+
+    assert count_holders() == 1
+    operator.acquire(name)
+    with pytest.raises(holdfast.LockBusy, match=r"^lock_held: .*catch holdfast\.LockBusy"), client.try_lock(name):
+        pytest.fail("the block ran without the lock")
+    with pytest.raises(holdfast.LockBusy):
+        count_holders()
+
+
 def test_readers_share_a_lock(client, name, caplog):
-    with client.lock(name, shared=True) as one, client.lock(name, shared=True) as two, client.try_lock(name) as writer:
+    with client.lock(name, shared=True) as one, client.lock(name, shared=True) as two:
         assert one.token != two.token
         assert one.reading_token == two.reading_token
-        assert writer is None
+        with pytest.raises(holdfast.LockBusy), client.try_lock(name):
+            pass
     assert "waits for lock" not in caplog.text
 
 
 def test_a_semaphore_has_a_limit(client, name, caplog):
     with client.lock(name, limit=3, permits=2), client.try_lock(name, limit=3) as third:
         assert third.mode == "permits"
-        with client.try_lock(name, limit=3) as fourth:
-            assert fourth is None
+        with pytest.raises(holdfast.LockBusy), client.try_lock(name, limit=3):
+            pass
         with pytest.raises(holdfast.HoldfastError, match=r"^limit_mismatch"):
             client.acquire(name, limit=4)
     assert "waits for lock" not in caplog.text
 
 
-def test_a_thread_that_waits_for_its_own_lock_is_warned_and_a_try_lock_passes_the_error_on(client, name, caplog):
+def test_a_thread_that_waits_for_its_own_lock_is_warned(client, name, caplog):
     with pytest.raises(holdfast.LockBusy, match=r"^wait_timeout"), client.try_lock(name), client.lock(name, wait=0.1):
         pass
     [warning] = re.findall("waits for lock .*", caplog.text)

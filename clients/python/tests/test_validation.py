@@ -114,8 +114,6 @@ async def test_an_invalid_campaign_is_rejected(client, async_client, name):
 
 
 async def test_a_decorator_that_would_protect_nothing_is_rejected(client, async_client, name):
-    with rejected(TypeError, "not callable"):
-        client.try_lock(name)(print)
     with rejected(TypeError, "needs holdfast.AsyncClient"):
         client.lock(name)(asyncio.sleep)
     with rejected(TypeError, "needs holdfast.Client"):
@@ -124,13 +122,12 @@ async def test_a_decorator_that_would_protect_nothing_is_rejected(client, async_
         client.lock(name)(contextlib.contextmanager(generator))
 
 
-@pytest.mark.filterwarnings("error::RuntimeWarning")
 async def test_a_block_cannot_be_used_as_a_condition(client, async_client, name):
     with rejected(TypeError, "^this acquires no lock"):
         bool(client.try_lock(name))
     with rejected(TypeError, "^this acquires no lock"):
         bool(async_client.try_lock(name))
-    with rejected(RuntimeWarning, "^this acquires no lock"):
+    with rejected(TypeError, "^this acquires no lock"):
         bool(client.lock(name))
 
 

@@ -15,12 +15,12 @@ from datetime import date
 from typing import TYPE_CHECKING, Any, overload
 
 from ._activity import Activity
-from ._blocks import AsyncBlock, AsyncLockBlock
+from ._blocks import AsyncLockBlock
 from ._cancellation import Cancellation
 from ._clock import Duration, now
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
-from ._errors import ClientClosed, HoldfastError, LockBusy, logger
+from ._errors import ClientClosed, HoldfastError, logger
 from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
     HoldOptions,
@@ -100,17 +100,15 @@ class AsyncClient(BaseClient):
         self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]
     ) -> AsyncLockBlock[AsyncLock]:
         """Holds the lock during the block. If the lock is lost, the block is canceled and raises LockLost."""
-        return AsyncLockBlock(
-            lambda: self._hold(self._request(name, lock_fields(options), wait_seconds(wait))), waits=True
-        )
+        return AsyncLockBlock(lambda: self._hold(self._request(name, lock_fields(options), wait_seconds(wait))))
 
     def current_lock(self) -> AsyncLock:
         """Returns the lock of the innermost running function that is decorated with this client's `lock`."""
         return self._current_lock(AsyncLock)
 
-    def try_lock(self, name: str, **options: Unpack[LockOptions]) -> AsyncBlock[AsyncLock | None]:
-        """Like `lock`, but does not wait. If the lock is busy, the block runs with None."""
-        return AsyncBlock(lambda: self._try_hold(self._request(name, lock_fields(options), 0)), waits=False)
+    def try_lock(self, name: str, **options: Unpack[LockOptions]) -> AsyncLockBlock[AsyncLock]:
+        """Like `lock`, but does not wait. If the lock is busy, it raises LockBusy, and the block does not run."""
+        return self.lock(name, wait=0, **options)
 
     async def acquire(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> AsyncLock:
         """Acquires the lock until you release it. No task is canceled if it is lost, so watch its `lost` event."""
@@ -121,7 +119,7 @@ class AsyncClient(BaseClient):
     ) -> AsyncLockBlock[AsyncLock]:
         """Like `lock`, for up to 64 exclusive locks that are acquired atomically. The loss of one stops the work."""
         listed = lock_names(names)
-        return AsyncLockBlock(lambda: self._hold(self._multi_request(listed, options, wait)), waits=True)
+        return AsyncLockBlock(lambda: self._hold(self._multi_request(listed, options, wait)))
 
     async def acquire_all(
         self, names: Iterable[str], *, wait: Duration | None = 60, **options: Unpack[HoldOptions]
@@ -299,14 +297,6 @@ class AsyncClient(BaseClient):
             raise
         await _finish(request, None)
         request.conclude(must_confirm=False)
-
-    @contextlib.asynccontextmanager
-    async def _try_hold(self, request: Request) -> AsyncIterator[AsyncLock | None]:
-        async with contextlib.AsyncExitStack() as stack:
-            lock = None
-            with contextlib.suppress(LockBusy):
-                lock = await stack.enter_async_context(self._hold(request))
-            yield lock
 
 
 class _WorkerTasks:

@@ -11,11 +11,11 @@ from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import date
 from typing import TYPE_CHECKING, Any
 
-from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
+from ._blocks import NEEDS_ASYNC_CLIENT, LockBlock, completed
 from ._clock import Duration
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
-from ._errors import ClientClosed, HoldfastError, LockBusy
+from ._errors import ClientClosed, HoldfastError
 from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
     HoldOptions,
@@ -123,15 +123,15 @@ class Client(BaseClient):
         the block if the lock was lost meanwhile, even if the work completed. As a decorator, it holds the lock during
         each call of the function.
         """
-        return LockBlock(lambda: self._hold(self._request(name, lock_fields(options), wait_seconds(wait))), waits=True)
+        return LockBlock(lambda: self._hold(self._request(name, lock_fields(options), wait_seconds(wait))))
 
     def current_lock(self) -> Lock:
         """Returns the lock of the innermost running function that is decorated with this client's `lock`."""
         return self._current_lock(Lock)
 
-    def try_lock(self, name: str, **options: Unpack[LockOptions]) -> Block[Lock | None]:
-        """Like `lock`, but does not wait. If the lock is busy, the block runs with None."""
-        return Block(lambda: self._try_hold(self._request(name, lock_fields(options), 0)), waits=False)
+    def try_lock(self, name: str, **options: Unpack[LockOptions]) -> LockBlock[Lock]:
+        """Like `lock`, but does not wait. If the lock is busy, it raises LockBusy, and the block does not run."""
+        return self.lock(name, wait=0, **options)
 
     def acquire(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> Lock:
         """Acquires the lock, and renews it until you call its `release` or close the client."""
@@ -142,7 +142,7 @@ class Client(BaseClient):
     ) -> LockBlock[Lock]:
         """Like `lock`, for up to 64 exclusive locks that are acquired atomically. The loss of one stops the work."""
         listed = lock_names(names)
-        return LockBlock(lambda: self._hold(self._multi_request(listed, options, wait)), waits=True)
+        return LockBlock(lambda: self._hold(self._multi_request(listed, options, wait)))
 
     def acquire_all(self, names: Iterable[str], *, wait: Duration | None = 60, **options: Unpack[HoldOptions]) -> Lock:
         """Like `acquire`, for up to 64 exclusive locks that are acquired atomically, and released together."""
@@ -321,14 +321,6 @@ class Client(BaseClient):
             raise
         _finish(request, None)
         request.conclude(must_confirm=False)
-
-    @contextlib.contextmanager
-    def _try_hold(self, request: Request) -> Iterator[Lock | None]:
-        with contextlib.ExitStack() as stack:
-            lock = None
-            with contextlib.suppress(LockBusy):
-                lock = stack.enter_context(self._hold(request))
-            yield lock
 
 
 def _report_until_end(worker: Worker[Any], on_error: ErrorHandler) -> None:

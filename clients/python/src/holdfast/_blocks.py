@@ -1,8 +1,7 @@
-"""The context managers that `lock` and `try_lock` return. Those of `lock` are also decorators."""
+"""The context managers that `lock` and `try_lock` return. They are also decorators."""
 
 import functools
 import inspect
-import warnings
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager
@@ -23,10 +22,9 @@ decorated_locks: ContextVar[tuple[Any, ...]] = ContextVar("holdfast_locks", defa
 
 
 class _BaseBlock(Generic[Manager]):
-    def __init__(self, create: Callable[[], Manager], *, waits: bool) -> None:
+    def __init__(self, create: Callable[[], Manager]) -> None:
         self._create = create
         self._manager = create()
-        self._waits = waits
         self._is_used = False
 
     def _use(self) -> Manager:
@@ -37,11 +35,10 @@ class _BaseBlock(Generic[Manager]):
 
     def __bool__(self) -> bool:
         if not self._is_used:
-            message = "this acquires no lock: write `with client.try_lock(name) as lock:`, and then test `lock`"
-            if not self._waits:
-                raise TypeError(message)
-            # This may be `with block or nullcontext():`, which is correct.
-            warnings.warn(message, RuntimeWarning, stacklevel=2)
+            raise TypeError(
+                "this acquires no lock: write `with client.try_lock(name):`, and catch holdfast.LockBusy. "
+                "For an optional lock, write `with nullcontext() if block is None else block:`"
+            )
         return True
 
 
@@ -96,7 +93,7 @@ class AsyncBlock(_BaseBlock[AbstractAsyncContextManager[T]]):
 
 
 class LockBlock(Block[T]):
-    """A block that can also decorate a function. That of `try_lock` cannot, because it runs without the lock too."""
+    """A block that can also decorate a function."""
 
     def __call__(self, function: Callable[Parameters, Result]) -> Callable[Parameters, Result]:
         reject_generator(inspect.unwrap(function))
@@ -105,7 +102,7 @@ class LockBlock(Block[T]):
 
         @functools.wraps(function)
         def locked(*args: Parameters.args, **kwargs: Parameters.kwargs) -> Result:
-            with Block(self._create, waits=True) as lock, _as_current(lock):
+            with Block(self._create) as lock, _as_current(lock):
                 return completed(function(*args, **kwargs))
 
         return locked

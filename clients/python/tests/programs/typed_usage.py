@@ -21,5 +21,5 @@ async def run(client: holdfast.AsyncClient) -> int | None:
 
 def make_mistakes() -> None:
     client.acquire("a", tll=3)
-    with client.try_lock("a") as maybe:
-        print(maybe.token)
+    with client.try_lock("a") as lock:
+        print(lock.token.upper())
