@@ -33,9 +33,9 @@ def stop(*_: object) -> None:
 for number in signal.SIGTERM, signal.SIGINT:
     signal.signal(number, stop)
 
+# Closing the client lets a run finish, and waits for the current batches.
 with holdfast.Client(owner=sys.argv[1], ttl=6) as client:
-    reports = client.schedule("shard-report", "*/2 * * * * *", report, drain=60)
+    reports = client.schedule("shard-report", "*/2 * * * * *", report)
     shards = client.partitions("shards", 4, consume)
-    with shards, reports:  # Leaving this block lets a run finish, and then waits for the current batches.
-        while not (reports.wait(1) or shards.wait(1)):  # Raises the error that ends either worker.
-            pass
+    while not (reports.wait(1) or shards.wait(1)):  # Raises the error that ends either worker.
+        pass

@@ -18,6 +18,7 @@ import pytest
 
 import holdfast
 from holdfast._garbage import GarbageCollector
+from holdfast.testing import _end_test
 from support.clock import Clock
 from support.nodes import Operator, SecureNode, run_node, run_secure_node
 from support.postgres import Postgres, run_postgres
@@ -81,6 +82,7 @@ def client(url: str, request: pytest.FixtureRequest) -> Iterator[holdfast.Client
     _set_up_clock_first(request)
     client = holdfast.Client(url, ttl=600, timeout=600)
     yield client
+    _end_test(client)
     # The work of a failed test may never end.
     in_thread(client.close).result(TIMEOUT)
 
@@ -91,6 +93,7 @@ async def async_client(url: str, request: pytest.FixtureRequest) -> AsyncIterato
     _set_up_clock_first(request)
     client = holdfast.AsyncClient(url, ttl=600, timeout=600)
     yield client
+    _end_test(client)
     await asyncio.wait_for(client.close(), TIMEOUT)
 
 

@@ -189,7 +189,7 @@ async def test_a_release_that_waits_for_a_thread_names_the_function_and_the_opti
     assert re.search(warning, caplog.text)
     assert len(operator.holders(name)) == 1
     gate.set()
-    await asyncio.gather(writing, closing)
+    await asyncio.gather(writing, closing, async_client.close())
     assert operator.is_free(name)
 
 

@@ -1,17 +1,22 @@
-"""With `drain`, every way of stopping a scheduler lets its run finish."""
+"""Every way of stopping a scheduler lets its run finish, unless `drain` limits that."""
 
 import asyncio
 import os
+import queue
+import re
 import signal
 import subprocess
 import sys
 import threading
 from pathlib import Path
 
+import anyio
 import pytest
 
 import holdfast
 from support.waiting import TIMEOUT, in_thread, until, until_async
+
+pytestmark = pytest.mark.usefixtures("no_slowness_warnings")
 
 # With these, the latest run of a yearly job is due at once.
 DUE = {"catch_up": 400 * 86_400, "retry_delay": 0}
@@ -42,7 +47,7 @@ def start(client, name, **options):
 
 async def start_async(client, name):
     work = Work()
-    task = asyncio.create_task(client.schedule(name, "@yearly", work.run_async, drain=3600, **DUE))
+    task = asyncio.create_task(client.schedule(name, "@yearly", work.run_async, **DUE))
     await until_async(lambda: work.lock)
     return task, work
 
@@ -72,7 +77,7 @@ def stop(request, client):
 
 
 def test_a_run_finishes_under_a_renewed_lease_and_can_take_other_locks(client, clock, operator, name, stop, caplog):
-    running, work = start(client, name, drain=3600)
+    running, work = start(client, name)
     stopping = in_thread(stop, running)
     wait_until_stopping(running)
     clock.advance(300)
@@ -82,7 +87,7 @@ def test_a_run_finishes_under_a_renewed_lease_and_can_take_other_locks(client, c
     work.may_finish.set()
     stopping.result(TIMEOUT)
     assert_done(operator, name)
-    assert caplog.messages == []
+    assert "is interrupted" not in caplog.text
 
 
 def test_a_run_is_interrupted_at_the_limit(client, clock, operator, name, stop, caplog):
@@ -92,11 +97,11 @@ def test_a_run_is_interrupted_at_the_limit(client, clock, operator, name, stop, 
     clock.advance(100)
     stopping.result(TIMEOUT)
     assert_interrupted(operator, name)
-    assert "did not finish within drain=100 seconds" in caplog.text
+    assert "did not finish within drain (100 s), and is interrupted" in caplog.text
 
 
 def test_an_exception_in_the_waiting_thread_ends_the_drain(client, operator, name, stop, caplog, monkeypatch):
-    running, _ = start(client, name, drain=3600)
+    running, _ = start(client, name)
 
     def press_ctrl_c(*_):
         monkeypatch.undo()
@@ -110,16 +115,24 @@ def test_an_exception_in_the_waiting_thread_ends_the_drain(client, operator, nam
     assert "its drain was ended early" in caplog.text
 
 
-def test_closing_drains_all_schedulers_at_once_and_withdraws_a_standby(client, operator, name):
-    first, first_work = start(client, name, drain=3600)
-    second, second_work = start(client, f"{name}-2", drain=3600)
-    standby = client.schedule(name, "@yearly", print, drain=3600, **DUE)
-    operator.wait_until_queued(name)
+@pytest.fixture
+def other(url):
+    with holdfast.Client(url, ttl=600, timeout=600) as other:
+        yield other
+
+
+def test_closing_drains_all_schedulers_at_once_and_withdraws_a_standby(client, other, operator, name):
+    first, first_work = start(client, name)
+    second, second_work = start(client, f"{name}-2")
+    _, elsewhere = start(other, f"{name}-3")
+    standby = client.schedule(f"{name}-3", "@yearly", print, **DUE)
+    operator.wait_until_queued(f"{name}-3")
     closing = in_thread(client.close)
     wait_until_stopping(first)
     wait_until_stopping(second)
     assert standby.wait(TIMEOUT)
-    assert operator.queue(name) == []
+    assert operator.queue(f"{name}-3") == []
+    elsewhere.may_finish.set()
     first_work.may_finish.set()
     second_work.may_finish.set()
     closing.result(TIMEOUT)
@@ -129,7 +142,7 @@ def test_closing_drains_all_schedulers_at_once_and_withdraws_a_standby(client, o
 
 def test_a_lost_lock_stops_a_draining_run(client, clock, operator, name):
     errors = []
-    running, _ = start(client, name, drain=3600, on_error=errors.append)
+    running, _ = start(client, name, on_error=errors.append)
     closing = in_thread(client.close)
     wait_until_stopping(running)
     operator.send("revoke", name)
@@ -139,20 +152,73 @@ def test_a_lost_lock_stops_a_draining_run(client, clock, operator, name):
 
 
 def test_a_run_can_close_its_own_client(client, operator, name):
-    other = client.acquire(f"{name}/other")
-    running = client.schedule(name, "@yearly", lambda lock: client.close(), drain=3600, **DUE)
+    manual = client.acquire(f"{name}/other")
+    running = client.schedule(name, "@yearly", lambda lock: (client.close(timeout=0), lock.check()), **DUE)
     assert running.wait(TIMEOUT)
     assert_done(operator, name)
-    until(lambda: operator.is_free(other.name))
+    assert manual.lost.wait(TIMEOUT)
 
 
-def test_without_the_option_closing_interrupts_the_run_and_names_the_remedies(client, operator, name, caplog):
-    start(client, name)
+def test_a_drain_of_zero_interrupts_the_run_at_once(client, operator, name, caplog):
+    start(client, name, drain=0)
     client.close()
     assert_interrupted(operator, name)
-    [warning] = [message for message in caplog.messages if "can be executed again" in message]
-    assert "drain" in warning
+    [warning] = caplog.messages
+    assert "can be executed again" in warning
     assert "lock.mark_done()" in warning
+
+
+@pytest.mark.parametrize(
+    ("drain", "timeout", "expected"),
+    [
+        (None, None, r"waiting for run '\S+' of job '\S+' to finish before stopping\. Set drain to limit this wait"),
+        (100, 50, r"waiting up to 100 s \(drain\) for run .* to finish before stopping"),
+        (None, 50, r"waiting up to 50 s \(timeout\) for run .* to finish before stopping"),
+    ],
+)
+def test_closing_says_at_once_which_run_it_awaits(client, clock, name, caplog, drain, timeout, expected):
+    _, work = start(client, name, drain=drain)
+    closing = in_thread(client.close, timeout)
+    until(lambda: caplog.messages)
+    work.may_finish.set()
+    closing.result(TIMEOUT)
+    [message] = caplog.messages
+    assert re.fullmatch(expected, message)
+
+
+def test_the_timeout_of_close_limits_a_drain(client, clock, operator, name):
+    running, _ = start(client, name)
+    closing = in_thread(client.close, timeout=100)
+    wait_until_stopping(running)
+    clock.advance(100)
+    closing.result(TIMEOUT)
+    assert_interrupted(operator, name)
+
+
+def test_leaders_and_partitions_stop_during_the_drain_and_none_can_start(client, operator, name):
+    locks = queue.SimpleQueue()
+
+    def work_until_stopped(lock):
+        locks.put(lock)
+        lock.lost.wait()
+
+    leader = in_thread(client.lead, f"{name}/leader", work_until_stopped)
+    partitions = client.partitions(f"{name}-group", 1, work_until_stopped)
+    held = [locks.get(timeout=TIMEOUT), locks.get(timeout=TIMEOUT)]
+    _, work = start(client, name)
+    closing = in_thread(client.close)
+    leader.result(TIMEOUT)
+    assert partitions.wait(TIMEOUT)
+    assert all(operator.is_free(lock.name) for lock in held)
+
+    client.lead(f"{name}/leader", locks.put)
+    assert locks.empty()
+    with pytest.raises(holdfast.ClientClosed):
+        client.schedule(f"{name}-late", "@yearly", print)
+    work.lock.check()
+    work.may_finish.set()
+    closing.result(TIMEOUT)
+    assert_done(operator, name)
 
 
 @pytest.mark.parametrize(("drain", "error"), [(-1, ValueError), (True, TypeError), ("10m", TypeError)])
@@ -207,8 +273,24 @@ async def test_a_second_cancellation_ends_the_drain(async_client, operator, name
     assert "its drain was ended early" in caplog.text
 
 
+async def test_a_canceled_scope_of_anyio_drains(async_client, operator, name, caplog):
+    work = Work()
+
+    async def finish_during_drain():
+        await until_async(lambda: "waiting for run" in caplog.text)
+        work.may_finish.set()
+
+    finishing = asyncio.create_task(finish_during_drain())
+    async with anyio.create_task_group() as group:
+        group.start_soon(lambda: async_client.schedule(name, "@yearly", work.run_async, **DUE))
+        await until_async(lambda: work.lock)
+        group.cancel_scope.cancel()
+    await finishing
+    assert_done(operator, name)
+
+
 async def test_a_subtask_of_a_run_can_close_the_client(async_client, operator, name):
-    await async_client.schedule(name, "@yearly", lambda lock: asyncio.gather(async_client.close()), drain=3600, **DUE)
+    await async_client.schedule(name, "@yearly", lambda lock: asyncio.gather(async_client.close()), **DUE)
     assert_done(operator, name)
 
 

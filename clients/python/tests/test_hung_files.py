@@ -148,9 +148,9 @@ def test_the_end_of_a_drain_tells_the_run_to_stop(url, name, tmp_path, monkeypat
 
 @pytest.mark.release
 def test_new_connections_use_the_previous_cas(secure_node, hang_reads):
-    with holdfast.Client(secure_node.url, key=secure_node.key, ca_file=secure_node.ca_file, timeout=600) as client:
-        # The connection of this grant is reserved for its renewals.
-        client.acquire("billing/hung")
+    client = holdfast.Client(secure_node.url, key=secure_node.key, ca_file=secure_node.ca_file, timeout=600)
+    # The connection of this grant is reserved for its renewals.
+    with client, client.lock("billing/hung"):
         hung = hang_reads()
         assert in_thread(client.inspect, "billing/hung").result(TIMEOUT).holder_count == 1
         assert until(lambda: hung) == [secure_node.ca_file]

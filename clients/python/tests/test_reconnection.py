@@ -95,7 +95,7 @@ def test_a_renewal_reconnects_to_a_host_name_although_no_thread_can_be_started(u
             until(lambda: lock.remaining() > TTL / 2 or lock.lost.is_set())
         finally:
             threading.stack_size(previous)
-        lock.check()
+        lock.release()
 
 
 @pytest.mark.parametrize("scheme", ["http", "https"])
@@ -221,6 +221,7 @@ def test_old_reserved_connections_do_not_bring_a_call_back_to_a_machine_that_was
         until(lambda: healthy.methods)
         assert holdfast.now() == left_at
         slow_handshakes.may_finish.set()
+        lock.release()
 
 
 def test_an_interrupted_dial_ends_for_the_thread_that_continues_it():

@@ -5,6 +5,7 @@ import pytest
 import holdfast
 from holdfast._connections import Pool
 from holdfast._http import Connection
+from holdfast.testing import _end_test
 from support.stubs import stay_silent
 from support.waiting import until
 
@@ -57,6 +58,7 @@ def gateways(serve, url):
 def client(gateways):
     with holdfast.Client([gateway.url for gateway in gateways], ttl=TTL, timeout=120) as client:
         yield client
+        _end_test(client)
 
 
 @pytest.fixture(params=["read", "renewal", "release"])

@@ -171,8 +171,9 @@ def test_a_free_lock_is_granted_elsewhere_before_a_frozen_node_has_used_a_long_p
     original = Connection.receive
     began = holdfast.now()
     with mock.patch.object(Connection, "receive", receive), holdfast.Client([frozen.url, url]) as client:
-        client.acquire(name)
+        lock = client.acquire(name)
         assert holdfast.now() - began == pytest.approx(2.25)
+        lock.release()
 
 
 def test_only_the_first_poll_of_a_waiter_is_short(serve, url, name, operator):
@@ -188,7 +189,7 @@ def test_only_the_first_poll_of_a_waiter_is_short(serve, url, name, operator):
         acquiring = in_thread(client.acquire, name)
         until(lambda: len(polls) >= 2)
         operator.send("release", name, token=token)
-        acquiring.result()
+        acquiring.result().release()
     assert polls[:2] == [250, 3000]
 
 

@@ -34,12 +34,12 @@ def test_stopping_lets_a_run_finish(client, operator, name, gate):
     assert [run["state"] for run in operator.runs(name)] == ["done"]
 
 
-def test_an_exception_in_the_block_interrupts_a_run(client, operator, name, gate):
+def test_an_exception_in_the_block_interrupts_a_run_without_a_drain(client, operator, name, gate):
     def work(lock):
         gate.set()
         lock.lost.wait()
 
-    with pytest.raises(KeyboardInterrupt), client.schedule(name, "@yearly", work, **DUE):
+    with pytest.raises(KeyboardInterrupt), client.schedule(name, "@yearly", work, drain=0, **DUE):
         gate.wait()
         raise KeyboardInterrupt
     assert operator.counted_failures(name) == [False]
@@ -51,45 +51,26 @@ def test_the_time_zone_can_be_a_zoneinfo(client, name):
         assert locks.get().planned_at.strftime("%m-%d %H:%M") == "12-31 15:00"
 
 
-def shared_job_warnings(caplog):
-    return [message for message in caplog.messages if "give each task its own job name" in message]
+def test_a_second_live_schedule_of_a_job_is_rejected_and_the_first_continues(url, client, name):
+    with holdfast.Client(url, timeout=600) as other, other.schedule(name, "@yearly", print):
+        first = client.schedule(name, "@yearly", print)
+        client.schedule(f"{name}-other", "@yearly", print)
+        with pytest.raises(ValueError, match=f"already has a schedule of job {name!r}. Give each task its own"):
+            client.schedule(name, "@daily", print)
+        assert not first.wait(0)
+        first.stop()
+        client.schedule(name, "@yearly", print)
 
 
-def test_a_client_warns_once_of_a_job_that_has_several_of_its_live_schedules(url, client, name, caplog):
-    errors = []
+async def test_an_async_client_rejects_a_second_schedule_unless_the_first_is_canceled(async_client, name):
+    replaced = asyncio.create_task(async_client.schedule(name, "@yearly", print))
+    await asyncio.sleep(0)
+    with pytest.raises(ValueError, match="already has a schedule"):
+        await async_client.schedule(name, "@yearly", print)
 
-    def schedule(client, job):
-        return client.schedule(job, "@yearly", print, on_error=errors.append)
-
-    with schedule(client, name):
-        pass
-    with (
-        holdfast.Client(url, timeout=600) as other,
-        schedule(other, name),
-        schedule(client, name),
-        schedule(client, f"{name}-other"),
-    ):
-        assert shared_job_warnings(caplog) == []
-        with schedule(client, name), schedule(client, name):
-            [warning] = shared_job_warnings(caplog)
-    assert f"several schedules of job {name!r}" in warning
-    assert errors == []
-
-
-async def test_an_async_client_warns_of_a_second_schedule_unless_the_first_is_canceled(async_client, name, caplog):
-    async def schedule():
-        task = asyncio.create_task(async_client.schedule(name, "@yearly", print))
-        await asyncio.sleep(0)
-        return task
-
-    replaced = await schedule()
     replaced.cancel()
-    replacement = await schedule()
-    assert shared_job_warnings(caplog) == []
-    second = await schedule()
-    assert len(shared_job_warnings(caplog)) == 1
-    await async_client.close()
-    await asyncio.wait([replaced, replacement, second])
+    await async_client.schedule(name, "@yearly", lambda lock: async_client.close(), **DUE)
+    await asyncio.wait([replaced])
 
 
 def exit_successfully(_lock):
@@ -147,7 +128,7 @@ def test_the_end_of_asyncio_run_interrupts_a_run_and_uses_no_attempt(url, operat
         await asyncio.Future()
 
     async def main():
-        task = asyncio.create_task(client.schedule(name, "@yearly", work, **DUE))
+        task = asyncio.create_task(client.schedule(name, "@yearly", work, drain=0, **DUE))
         await started.wait()
         return task
 

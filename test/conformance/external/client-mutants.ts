@@ -154,7 +154,7 @@ export const clientMutants: readonly ClientMutant[] = [
   ]),
   mutant('releases the lock of running work when it closes', 'closed', [
     '_request.py',
-    'if self.holder is None or not self.is_taken:',
+    'if not self.is_taken:',
     'if True:',
   ]),
   mutant('publishes the value of a leader under another name', 'value of a leader', [

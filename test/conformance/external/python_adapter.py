@@ -22,6 +22,7 @@ DURATION_OPTIONS = {
     "healthyAfterMs": "healthy_after",
     "lockDelayMs": "lock_delay",
     "catchUpMs": "catch_up",
+    "drainMs": "drain",
     "jitterMs": "jitter",
     "startDeadlineMs": "start_deadline",
 }
@@ -66,7 +67,7 @@ class Cell:
     clients = {}
     recipes = ("acquire", "withLock", "once", "lead")
     workers = ("schedule", "partitions")
-    features: tuple[str, ...] = (*workers, "environment")
+    features: tuple[str, ...] = (*workers, "environment", "closeInside")
     without: tuple[str, ...] = ()
 
     def __init__(self, start):
@@ -95,12 +96,16 @@ class Cell:
             self.options["on_error"] = self.report_error
         self.spawn(self.run)
 
-    def obey(self, command, token):
+    def obey(self, line):
+        command, token = line["command"], line.get("token")
         if command == "check":
             # The release of a canceled asyncio block waits for the end of every thread that has asked.
             in_thread(lambda: self.report("checked", self.locks[token], held=self.locks[token].remaining() > 0))
-        elif command in ("close", "stop"):
-            self.spawn(getattr(self, command))
+        elif command == "close":
+            limit = {"timeout": line["timeoutMs"] / 1000} if "timeoutMs" in line else {}
+            self.spawn(lambda: self.close(**limit))
+        elif command == "stop":
+            self.spawn(self.stop)
         else:
             self.ends[token](command)
 
@@ -128,7 +133,8 @@ class Cell:
 
     def report_error(self, error, report="error"):
         facts = {"message": str(error), "runs": getattr(error, "runs", [])} if self.reports_messages else {}
-        self.report(report, code=getattr(error, "code", repr(error)), **facts)
+        code = "invalid_option" if isinstance(error, ValueError) else getattr(error, "code", repr(error))
+        self.report(report, code=code, **facts)
 
     @contextlib.contextmanager
     def settling(self):
@@ -172,17 +178,19 @@ class BlockingCell(Cell):
         inbox = queue.SimpleQueue()
         self.report_start(lock, inbox.put)
         in_thread(lambda: lock.lost.wait() and inbox.put("lost"))
-        if (command := inbox.get()) == "lost":
-            self.report_stop(lock)
-            command = inbox.get()
+        while (command := inbox.get()) in ("lost", "closeInside"):
+            if command == "lost":
+                self.report_stop(lock)
+            else:
+                self.close()
         if command == "throw":
             raise WorkFailure
 
     def stop(self):
         self.running.result().stop()
 
-    def close(self):
-        self.client.close()
+    def close(self, **limit):
+        self.client.close(**limit)
         self.report("closed")
 
 
@@ -234,18 +242,23 @@ class AsyncCell(Cell):
         inbox = asyncio.Queue()
         self.report_start(lock, lambda command: self.loop.call_soon_threadsafe(inbox.put_nowait, command))
         try:
-            command = await inbox.get()
+            command = await self.next_end(inbox)
         except asyncio.CancelledError:
             self.report_stop(lock)
-            command = await inbox.get()
+            command = await self.next_end(inbox)
         if command == "throw":
             raise WorkFailure
+
+    async def next_end(self, inbox):
+        while (command := await inbox.get()) == "closeInside":
+            await self.close()
+        return command
 
     async def stop(self):
         self.running.cancel()
 
-    async def close(self):
-        await self.client.close()
+    async def close(self, **limit):
+        await self.client.close(**limit)
         self.report("closed")
 
 
@@ -259,4 +272,4 @@ for line in map(json.loads, sys.stdin):
     elif line["command"] == "shiftClock":
         shift_clock(line["byMs"] / 1000)
     else:
-        cells[line["cell"]].obey(line["command"], line.get("token"))
+        cells[line["cell"]].obey(line)

@@ -35,6 +35,11 @@ def waiting_interval() -> float:
 
 
 class Activity(ABC):
+    # Whether it continues until it is stopped, as workers and campaigns do. A shutdown stops those before its drain.
+    is_continuous = False
+    # Whether a closing client waits for it no longer.
+    is_given_up = False
+
     def __init__(self, transport: Transport, name: str, fields: Json, *, timeout: float) -> None:
         self.transport = transport
         self.name = name
@@ -54,6 +59,14 @@ class Activity(ABC):
     def close(self) -> None:
         """Asks the work to stop, and does not wait for it."""
 
+    def shut_down(self) -> None:
+        """Like `close`, but first lets a scheduled run drain."""
+        self.close()
+
+    @abstractmethod
+    def is_working(self) -> bool:
+        """Whether work is running under a lock that the client keeps for it. Closing waits for that without a limit."""
+
     @abstractmethod
     def is_cleaned_up(self) -> bool:
         """Whether nothing is left that a closing client should wait for."""
@@ -72,6 +85,7 @@ class Activity(ABC):
 
     def abandon(self) -> None:
         """Gives up the handover, because the closing client waits no longer."""
+        self.is_given_up = True
         self.handover_calls.cancel()
 
     def is_inherited(self) -> bool:

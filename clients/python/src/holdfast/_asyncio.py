@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING, Any, overload
 from ._activity import Activity
 from ._blocks import AsyncLockBlock
 from ._cancellation import Cancellation
-from ._clock import Duration, now
+from ._clock import Duration
+from ._closing import Wait
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError, logger
@@ -38,6 +39,7 @@ from ._options import (
 from ._request import Request
 from ._tracking.leftover import BlockWork, Leftover
 from ._transport import Json
+from ._uninterrupted import anyio_shield
 from ._worker import Worker, WorkRequest, current_work
 
 if TYPE_CHECKING:
@@ -94,7 +96,8 @@ class AsyncClient(BaseClient):
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self.close()
+        with anyio_shield():
+            await self.close()
 
     def lock(
         self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]
@@ -189,8 +192,7 @@ class AsyncClient(BaseClient):
         fields = election_fields(value, options)
         campaign = Campaign(on_error, retry_denied=retry_denied)
         while True:
-            request = self._request(name, fields, math.inf)
-            request.delay = campaign.delay
+            request = self._campaign_request(name, fields, delay=campaign.delay)
             try:
                 async with self._hold(request) as lock:
                     await _execute(work, lock)
@@ -214,7 +216,7 @@ class AsyncClient(BaseClient):
     ) -> None:
         """Executes each run of a cron schedule on one of the clients that await this, until canceled or closed.
 
-        Give each task its own job name, because all schedules of a name share its runs.
+        All schedules of a name share its runs, so a second one in this client raises ValueError.
 
         By default, a run gets three attempts by all clients together, 15 and 30 seconds apart, so an outage of a minute
         can cost the run. With `max_attempts=8`, the attempts span 32 minutes. They end when the next run is due. Work
@@ -222,6 +224,9 @@ class AsyncClient(BaseClient):
         """
         with _logging_rejection(job):
             tasks = _WorkerTasks(self, self._scheduler(job, cron, options), work, on_error)
+        if (other := self._process.live_scheduler(job)) is not None:
+            # The caller may have just canceled it, which takes effect only in a later turn of the event loop.
+            await _wait_for(other, other.is_stopping, _SHUTDOWN_WAIT)
         await tasks.run()
 
     async def partitions(
@@ -253,19 +258,21 @@ class AsyncClient(BaseClient):
         while change := await _in_thread(lambda: next(changes, None), cancellation):
             yield change[0]
 
-    async def close(self) -> None:
-        """Drains the schedules that have `drain`, cancels all work, and waits up to `timeout` for the releases."""
-        if self._close_after_own_run():
+    async def close(self, timeout: Duration | None = None) -> None:
+        """Lets scheduled runs finish, cancels all other work, and waits until it has ended. See `Client.close`."""
+        closing = self._closing(timeout, caller=asyncio.current_task())
+        if closing.is_inside_work():
+            closing.begin_in_background()
             return
         try:
-            while schedulers := self._begin_drains():
-                await _wait_for(schedulers[0], schedulers[0].has_drained)
+            try:
+                await _await_all(closing.drain())
+            except asyncio.CancelledError:
+                await _await_all(closing.end_drain())
+                raise
+            await _await_all(closing.hand_over())
         finally:
-            activities = self._begin_close(asyncio.current_task())
-            until = now() + self._timeout
-            for activity in activities:
-                await _wait_for(activity, activity.is_cleaned_up, until - now())
-            self._end_close(activities)
+            closing.finish_in_background()
 
     async def _read(self, name: str) -> Json:
         call = read_call(name)
@@ -274,7 +281,7 @@ class AsyncClient(BaseClient):
 
     async def _acquire(self, request: Request) -> AsyncLock:
         try:
-            self._start(request)
+            self._process.start(request)
             return await self._take(request)
         except BaseException as error:
             await _finish(request, error)
@@ -326,10 +333,11 @@ class _WorkerTasks:
         worker.launch = lambda request: loop.call_soon_threadsafe(self._start_task, request, context=context)
         try:
             with _logging_rejection(worker.name):
-                self._client._start(worker)
+                self._client._process.start(worker)
             await self._report_until_end()
         except asyncio.CancelledError:
-            await self._shut_down()
+            with anyio_shield():
+                await self._shut_down()
             raise
         finally:
             worker.close()
@@ -496,6 +504,11 @@ async def _wait_for(activity: Activity, condition: Callable[[], bool], timeout: 
         if timer is not None:
             timer.cancel()
     return condition()
+
+
+async def _await_all(waits: Iterable[Wait]) -> None:
+    for wait in waits:
+        await _wait_for(wait.activity, wait.is_over, wait.timeout)
 
 
 async def _finish(request: Request, error: BaseException | None) -> None:

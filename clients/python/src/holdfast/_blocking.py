@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
-import math
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import date
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from ._blocks import NEEDS_ASYNC_CLIENT, LockBlock, completed
 from ._clock import Duration
+from ._closing import block_on
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError
@@ -31,6 +31,7 @@ from ._options import (
     wait_seconds,
 )
 from ._request import Request
+from ._states import ClientState
 from ._work_threads import WorkThreads
 from ._worker import Worker, WorkRequest, current_work
 
@@ -83,7 +84,7 @@ class Running:
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
-        # Ctrl-C must not have to wait for a whole run, unless the schedule has asked for that.
+        # An exception such as Ctrl-C is a shutdown, which says why it has to wait.
         if kind is not None:
             self._worker.shut_down()
         self.stop()
@@ -134,7 +135,7 @@ class Client(BaseClient):
         return self.lock(name, wait=0, **options)
 
     def acquire(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> Lock:
-        """Acquires the lock, and renews it until you call its `release` or close the client."""
+        """Acquires the lock, and renews it until you call its `release`. Closing the client does not release it."""
         return self._acquire(self._request(name, lock_fields(options), wait_seconds(wait)))
 
     def lock_all(
@@ -193,8 +194,7 @@ class Client(BaseClient):
         fields = election_fields(value, options)
         campaign = Campaign(on_error, retry_denied=retry_denied)
         while True:
-            request = self._request(name, fields, math.inf)
-            request.delay = campaign.delay
+            request = self._campaign_request(name, fields, delay=campaign.delay)
             try:
                 with self._hold(request) as lock:
                     completed(work(lock))
@@ -216,7 +216,7 @@ class Client(BaseClient):
     ) -> Running:
         """Executes each run of a cron schedule on one of the clients that make this call, in a thread.
 
-        Give each task its own job name, because all schedules of a name share its runs.
+        All schedules of a name share its runs, so a second one in this client raises ValueError.
 
         By default, a run gets three attempts by all clients together, 15 and 30 seconds apart, so an outage of a minute
         can cost the run. With `max_attempts=8`, the attempts span 32 minutes. They end when the next run is due. Work
@@ -255,14 +255,30 @@ class Client(BaseClient):
         """Yields the current leader and then each change. It outlasts outages, and ends when the client is closed."""
         return leaders(self._process.transport, name, self._cancellation())
 
-    def close(self) -> None:
-        """Ends all waits, asks all work to stop, and waits up to `timeout` for the locks to be released.
+    def close(self, timeout: Duration | None = None) -> None:
+        """Lets scheduled runs finish, ends all waits, asks all other work to stop, and waits until it has.
 
-        Before that, each schedule with `drain` finishes its run in progress. If such a run makes this call, the call
-        returns at once, and the client closes after the drain.
+        The locks are renewed until their work ends, however long that takes. `timeout` limits the drain of schedules
+        that have no `drain`, and then the wait for the work, whose locks are left to expire.
+
+        It never releases a lock from `acquire`. It waits for that release for `timeout`, or else for the client's
+        timeout, and then leaves the lock to expire.
+
+        A call inside work returns at once, and the client finishes closing in the background.
         """
-        if not self._close_after_own_run():
-            self._close_blocking()
+        closing = self._closing(timeout, caller=threading.current_thread())
+        if closing.is_inside_work():
+            closing.begin_in_background()
+            return
+        try:
+            try:
+                block_on(closing.drain())
+            except BaseException:
+                block_on(closing.end_drain())
+                raise
+            block_on(closing.hand_over())
+        finally:
+            closing.finish_in_background()
 
     def _run_worker(
         self, worker: Worker[Any], work: Callable[[Lock], object], on_error: ErrorHandler | None
@@ -275,7 +291,7 @@ class Client(BaseClient):
         worker.is_start_awaited = True
         try:
             WorkThreads(worker, lambda request: self._hold_and_work(request, work)).start()
-            self._start(worker)
+            self._process.start(worker)
             if on_error is not None:
                 reporter = threading.Thread(target=_report_until_end, args=(worker, on_error), daemon=True)
                 worker.reporter = reporter
@@ -294,13 +310,13 @@ class Client(BaseClient):
                 completed(work(lock))
             except (SystemExit, KeyboardInterrupt, asyncio.CancelledError, ClientClosed) as error:
                 # Signal handlers run in the main thread, so only closing this client is a shutdown.
-                if not self._is_closed:
+                if self._process.state is ClientState.OPEN:
                     request.fail_unless_stopped(error)
                 raise
 
     def _acquire(self, request: Request) -> Lock:
         try:
-            self._start(request)
+            self._process.start(request)
             return self._take(request)
         except BaseException as error:
             _finish(request, error)

@@ -1,22 +1,20 @@
 """What the blocking and the asyncio interface share: the settings, the open requests, and the state of a held lock."""
 
 import itertools
+import math
 import os
 import socket
-import threading
-import weakref
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Generic, Literal, TypeVar
 
-from ._activity import Activity
 from ._blocks import decorated_locks
 from ._cancellation import Cancellation
 from ._clock import Duration, now, seconds
+from ._closing import Closing, enter_block
 from ._credential_reader import CredentialReader
-from ._errors import ClientClosed, HoldfastError, LockLost, logger
-from ._exit import is_too_late
+from ._errors import HoldfastError, LockLost, logger
 from ._files import FilePath
 from ._options import (
     HoldOptions,
@@ -31,14 +29,15 @@ from ._options import (
     with_value,
 )
 from ._partitions import PartitionWorker
+from ._process import Process
 from ._request import Request
 from ._routing import Router
-from ._schedule import Scheduler, begin_drains, count_live_schedulers
+from ._schedule import Scheduler
 from ._settings import Credentials, parse_endpoints
+from ._states import ClientState
 from ._thread_cache import ThreadCache
-from ._tracking.submissions import record_submissions, trace_context, unrecorded_threads
+from ._tracking.submissions import record_submissions, trace_context
 from ._transport import Call, Json, Transport
-from ._worker import close_all, current_work
 
 T = TypeVar("T")
 
@@ -61,20 +60,6 @@ def done_elsewhere(request: Request, error: HoldfastError) -> OnceResult[T]:
     if request.is_taken or error.code != "already_done":
         raise error
     return OnceResult(ran=False, result=None, owner=error.details["run"]["owner"])
-
-
-class Process:
-    """The connections, activities and calls of a client in one process. A child gets its own after a fork."""
-
-    def __init__(self, transport: Transport, threads: ThreadCache) -> None:
-        self.transport = transport
-        self.threads = threads
-        self.mutex = threading.RLock()
-        # An activity stays alive as long as its thread runs, and a cancellation as long as its call.
-        self.activities: weakref.WeakSet[Activity] = weakref.WeakSet()
-        self.cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
-        # The jobs that have had several live schedules, and have caused a warning.
-        self.shared_jobs: set[str] = set()
 
 
 class BaseClient:
@@ -133,7 +118,6 @@ class BaseClient:
         self._ttl = seconds("ttl", ttl, minimum=1)
         self._timeout = seconds("timeout", timeout)
         self._processes: dict[int, Process] = {}
-        self._is_closed = False
         # The client may be created in another thread than the one that imported the package.
         trace_context()
         if self._cancels_blocks:
@@ -152,7 +136,9 @@ class BaseClient:
                 follow_members=self._follow_members,
                 follow_leader=self._follow_leader,
             )
-            self._processes.setdefault(pid, Process(Transport(router, credentials), threads))
+            # A child process inherits the state of its parent.
+            state = max((each.state for each in list(self._processes.values())), default=ClientState.OPEN)
+            self._processes.setdefault(pid, Process(Transport(router, credentials), threads, state))
         return self._processes[pid]
 
     def _request(self, name: str, fields: Json, wait: float) -> Request:
@@ -161,6 +147,12 @@ class BaseClient:
     def _multi_request(self, names: Iterable[str], options: HoldOptions, wait: Duration | None) -> Request:
         listed = lock_names(names)
         return self._request(listed[0], hold_fields(options) | {"locks": listed}, wait_seconds(wait))
+
+    def _campaign_request(self, name: str, fields: Json, *, delay: float) -> Request:
+        request = self._request(name, fields, math.inf)
+        request.is_continuous = True
+        request.delay = delay
+        return request
 
     def _scheduler(self, job: str, cron: str, options: ScheduleOptions) -> Scheduler:
         plan, fields = schedule_fields(cron, options)
@@ -175,35 +167,11 @@ class BaseClient:
     def _defaults(self) -> Json:
         return {"ttlMs": round(self._ttl * 1000), "owner": self._owner or f"{socket.gethostname()}:{os.getpid()}"}
 
-    def _start(self, activity: Activity) -> None:
-        process = self._process
-        with process.mutex:
-            if self._is_closed or is_too_late():
-                activity.close()
-                raise ClientClosed
-            process.activities.add(activity)
-        activity.start(process.threads)
-        if isinstance(activity, Scheduler):
-            self._warn_of_shared_job(activity.name)
-
-    def _warn_of_shared_job(self, job: str) -> None:
-        process = self._process
-        with process.mutex:
-            if job in process.shared_jobs or count_live_schedulers(process.activities, job) < 2:
-                return
-            process.shared_jobs.add(job)
-        logger.warning(
-            "this client has several schedules of job %r. When more than one is due, only one of them executes the "
-            "run, so give each task its own job name",
-            job,
-        )
-
     def _start_block(self, request: Request, *, holder: object) -> None:
         """Starts the request for a block of the given thread or task."""
         process = self._process
         request.holder = holder
-        with process.mutex:
-            outer = [each for each in process.activities if each.depends_on(holder)]
+        outer = [each for each in process.activities() if each.depends_on(holder)]
         if any(isinstance(each, Request) and request.waits_for_own(each) for each in outer):
             logger.warning(
                 "this thread or task waits for lock %r, which it already holds: either the call is nested, and locks "
@@ -211,7 +179,8 @@ class BaseClient:
                 "AsyncClient, because Client blocks the event loop",
                 request.name,
             )
-        self._start(request)
+        enter_block(request)
+        process.start(request)
 
     def _current_lock(self, kind: type[T]) -> T:
         for lock in decorated_locks.get():
@@ -220,68 +189,14 @@ class BaseClient:
         raise RuntimeError("current_lock() needs a running function that is decorated with @client.lock(name)")
 
     def _cancellation(self) -> Cancellation:
-        """Returns a cancellation for a call, which `close` will cancel."""
-        process = self._process
-        cancellation = Cancellation()
-        with process.mutex:
-            process.cancellations.add(cancellation)
-            if self._is_closed:
-                cancellation.cancel()
-        return cancellation
+        return self._process.new_cancellation()
 
     def _call(self, call: Call, cancellation: Cancellation) -> Json:
         return self._process.transport.call(call, until=now() + self._timeout, cancellation=cancellation).body
 
-    def _begin_drains(self) -> list[Scheduler]:
-        process = self._process
-        with process.mutex:
-            activities = list(process.activities)
-        return begin_drains(activities)
-
-    def _close_after_own_run(self) -> bool:
-        """Closes the client in the background if the caller is a run that must drain first. Returns whether it is."""
-        own = current_work.get()
-        if own is None or not any(each.run_in_progress() is own for each in self._begin_drains()):
-            return False
-        try:
-            # It is not a daemon, so that the process does not exit before its locks are released.
-            with unrecorded_threads():
-                threading.Thread(target=self._close_blocking, name="holdfast close", daemon=False).start()
-        except RuntimeError as error:
-            logger.warning("the client stays open after its drain, because it cannot start a thread: %s", error)
-        return True
-
-    def _close_blocking(self) -> None:
-        try:
-            # The client still works during the drain, so another schedule may start meanwhile.
-            while schedulers := self._begin_drains():
-                schedulers[0].wait_for(schedulers[0].has_drained)
-        finally:
-            activities = self._begin_close(threading.current_thread())
-            until = now() + self._timeout
-            for activity in activities:
-                activity.wait_for(activity.is_cleaned_up, until - now())
-            self._end_close(activities)
-
-    def _begin_close(self, caller: object) -> list[Activity]:
-        """Stops all calls and work. Returns the activities to wait for, which excludes the caller's own blocks."""
-        process = self._process
-        with process.mutex:
-            self._is_closed = True
-            activities = list(process.activities)
-            cancellations = list(process.cancellations)
-        for cancellation in cancellations:
-            cancellation.cancel()
-        close_all(activities)
-        process.threads.close()
-        return [activity for activity in activities if not activity.depends_on(caller)]
-
-    def _end_close(self, activities: list[Activity]) -> None:
-        for each in activities:
-            if not each.is_cleaned_up():
-                logger.warning("the client closed without releasing lock %r, which expires after its TTL", each.name)
-            each.abandon()
-        self._process.transport.router.close()
+    def _closing(self, timeout: Duration | None, *, caller: object) -> Closing:
+        limit = math.inf if timeout is None else seconds("timeout", timeout, maximum=math.inf)
+        return Closing(self._process, caller=caller, limit=limit, timeout=self._timeout)
 
 
 class BaseLock:

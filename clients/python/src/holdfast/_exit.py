@@ -1,7 +1,7 @@
 """Hands locks over when the interpreter exits while a client is still open.
 
-By then only daemon threads are left. They keep running until the hook returns, so their locks are released only if
-their work stops in time.
+By then only daemon threads are left. They keep running until the hook returns, which first lets scheduled runs drain.
+Other locks are released only if their work stops in time. Work that does not ends with the process, before its lease.
 """
 
 import asyncio
@@ -12,7 +12,7 @@ from ._activity import open_activities
 from ._clock import now
 from ._errors import ClientClosed, logger
 from ._request import Request
-from ._schedule import begin_drains
+from ._schedule import Scheduler
 from ._worker import close_all
 
 _GRACE = 3.0
@@ -33,10 +33,12 @@ def _on_exit() -> None:
 
 
 def _drain() -> None:
-    for scheduler in begin_drains(open_activities()):
-        run = scheduler.run_in_progress()
-        if run is not None and _can_end(run):
-            scheduler.wait_for(scheduler.has_drained)
+    activities = [each for each in open_activities() if each.is_continuous]
+    for activity in activities:
+        activity.shut_down()
+    for activity in activities:
+        if isinstance(activity, Scheduler) and (run := activity.run_in_progress()) is not None and _can_end(run):
+            activity.wait_for(activity.has_drained)
 
 
 def _hand_over() -> None:

@@ -68,7 +68,7 @@ class ScheduleOptions(RunOptions, total=False):
     start_deadline: Duration | None
     """A run that has not started this long after it was due is missed. Default: when the next run is due."""
     drain: Duration | None
-    """However the scheduler is stopped, a run in progress gets this long to finish before it is interrupted."""
+    """How long a stopped scheduler lets its run continue before it interrupts it. Default: no limit."""
 
 
 class PartitionOptions(TypedDict, total=False):
@@ -171,9 +171,9 @@ def schedule_fields(cron: str, options: ScheduleOptions) -> tuple[Json, Json]:
     return plan, {name: value for name, value in run_fields("", run).items() if name != "once"}
 
 
-def drain_seconds(options: ScheduleOptions) -> float | None:
+def drain_seconds(options: ScheduleOptions) -> float:
     drain = options.get("drain")
-    return None if drain is None else seconds("drain", drain, maximum=_TEN_YEARS)
+    return math.inf if drain is None else seconds("drain", drain, maximum=_TEN_YEARS)
 
 
 def _check_run_options(options: RunOptions) -> None:

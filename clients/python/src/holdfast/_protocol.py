@@ -193,6 +193,8 @@ class LockProtocol:
     def _hand_over(self) -> None:
         """Releases whatever is left of the grant, once its work has ended."""
         request = self._request
+        if request.is_abandoned:
+            return
         if (loss := request.loss) is not None:
             logger.warning("%s", loss.detail)
             if loss.ended_by not in (None, "revoked") and len(request.names) == 1:

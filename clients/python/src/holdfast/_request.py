@@ -9,6 +9,7 @@ The thread does not decide whether the lease has run out. Every reader compares 
 that is stuck or starved can lose the lock but cannot hide the loss.
 """
 
+import asyncio
 import copy
 import math
 import threading
@@ -35,8 +36,7 @@ _EXIT_WARNING = (
 )
 _REPEAT_WARNING = (
     "run %r of job %r is not done and can be executed again, because its work returned after it was told to stop. "
-    "Set or increase the drain option of schedule() to let a run finish at shutdown, "
-    "or call lock.mark_done() when the work is complete"
+    "Call lock.mark_done() when the work is complete"
 )
 
 
@@ -254,12 +254,24 @@ class Request(Activity):
     # The client closes.
 
     def close(self) -> None:
-        """Asks the work to stop. A lock with a block keeps being renewed until that block has ended."""
+        """Asks the work to stop. Its lock keeps being renewed until its block has ended, or it is released."""
         with self._changed:
             self.is_closing = True
             self._notify()
-            if self.holder is None or not self.is_taken:
+            if not self.is_taken:
                 self.finish(None)
+
+    def is_working(self) -> bool:
+        # A task whose event loop has been closed never continues.
+        is_stranded = isinstance(self.holder, asyncio.Task) and self.holder.get_loop().is_closed()
+        return self.holder is not None and not is_stranded and self._is_held()
+
+    def is_held_manually(self) -> bool:
+        """Whether the lock is from `acquire`. Only its holder knows when the work under it has ended."""
+        return self.holder is None and self._is_held()
+
+    def _is_held(self) -> bool:
+        return not self.is_inherited() and self.caller_state is CallerState.WORKING and self.detect_loss() is None
 
     def depends_on(self, caller: object) -> bool:
         return self.holder is caller and not self.has_caller_left()
@@ -278,7 +290,8 @@ class Request(Activity):
     def abandon(self) -> None:
         if not self.has_caller_left():
             self.is_abandoned = True
-            self.lose(LockLost("the client was closed and the work did not stop, so it is left to expire"))
+            cause = "before its holder released it" if self.holder is None else "and the work did not stop"
+            self.lose(LockLost(f"the client was closed {cause}, so it is left to expire"))
         super().abandon()
 
     # The protocol reports its progress.

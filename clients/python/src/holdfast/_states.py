@@ -1,4 +1,4 @@
-"""The lifecycles of requests and workers, and the transitions that each of them allows.
+"""The lifecycles of clients, requests and workers, and the transitions that each of them allows.
 
 A request has two sides that advance independently. The application drives the caller's side, and the request's thread
 drives the protocol's side:
@@ -11,8 +11,20 @@ WORKING until it has.
 """
 
 from collections.abc import Mapping, Set
-from enum import Enum, auto
+from enum import Enum, IntEnum, auto
 from typing import TypeVar
+
+
+class ClientState(IntEnum):
+    """A client passes through these in order."""
+
+    OPEN = auto()
+    DRAINING = auto()
+    """Scheduled runs finish, and can still acquire locks. No worker or campaign can start."""
+    STOPPING = auto()
+    """All work has been asked to stop, and keeps its locks until it has."""
+    CLOSED = auto()
+    """Every lock has been released, or is left to expire."""
 
 
 class CallerState(Enum):

@@ -23,7 +23,7 @@ async def uninterrupted(awaitable: Awaitable[T]) -> T:
     cancellation = await _wait(step)
     if cancellation is None:
         return step.result()
-    with _anyio_shield():
+    with anyio_shield():
         while not step.done():
             # The latest one is raised, because a cancel scope absorbs its own, and the task would then continue.
             cancellation = await _wait(step) or cancellation
@@ -40,8 +40,8 @@ async def _wait(step: asyncio.Future[T]) -> asyncio.CancelledError | None:
     return None
 
 
-def _anyio_shield() -> contextlib.AbstractContextManager[object]:
-    """A canceled scope of AnyIO cancels its unshielded tasks in every turn of the event loop, which occupies a core."""
+def anyio_shield() -> contextlib.AbstractContextManager[object]:
+    """A canceled scope of AnyIO cancels its unshielded tasks in every turn of the event loop, so they cannot wait."""
     anyio = sys.modules.get("anyio")
     return contextlib.nullcontext() if anyio is None else anyio.CancelScope(shield=True)
 

@@ -62,6 +62,8 @@ current_work: ContextVar[WorkRequest | None] = ContextVar("holdfast_work", defau
 
 
 class Worker(Activity, Generic[RequestT]):
+    is_continuous = True
+
     # The interface sets these. `launch` must not block, and must lead to one call of `end_work`.
     launch: Callable[[RequestT], object]
     on_error: ErrorHandler | None = None
@@ -98,6 +100,9 @@ class Worker(Activity, Generic[RequestT]):
     def is_cleaned_up(self) -> bool:
         return self.is_inherited() or (self.state is WorkerState.ENDED and not self.errors)
 
+    def is_working(self) -> bool:
+        return not self.is_inherited() and any(each.is_working() for each in self._requests)
+
     def has_news(self) -> bool:
         return bool(self.errors) or self.is_cleaned_up()
 
@@ -110,12 +115,8 @@ class Worker(Activity, Generic[RequestT]):
         """Stops the worker as gently as its kind of work allows."""
         self.close()
 
-    def shut_down(self) -> None:
-        """Stops the worker and interrupts its work, after a drain if it has that option."""
-        self.close()
-
     def has_drained(self) -> bool:
-        """False while the `drain` option protects a run from the shutdown."""
+        """False while a stopped scheduler lets its run finish."""
         return True
 
     def close(self) -> None:

@@ -11,13 +11,15 @@ import pytest
 
 from ._blocking import Client
 from ._clock import now
+from ._core import BaseClient
 from ._errors import LockLost
-from ._request import open_requests
+from ._request import Request, open_requests
 from ._transport import Call, lock_path
 
 __all__ = ["holdfast_client", "holdfast_url", "lose_lock"]
 
 _START_TIMEOUT = 60.0
+_CLOSE_TIMEOUT = 15.0
 
 
 @pytest.fixture(scope="session")
@@ -49,9 +51,19 @@ def holdfast_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 
 @pytest.fixture
 def holdfast_client(holdfast_url: str) -> Iterator[Client]:
-    """A client of the temporary node. It is closed after the test, which releases its locks."""
-    with Client(holdfast_url, key="", client_cert_file="") as client:
-        yield client
+    """A client of the temporary node. After the test, it stops its work, releases its locks and is closed."""
+    client = Client(holdfast_url, key="", client_cert_file="")
+    yield client
+    _end_test(client)
+    client.close(_CLOSE_TIMEOUT)
+
+
+def _end_test(client: BaseClient) -> None:
+    """Interrupts scheduled runs, and releases forgotten locks. Either would delay the next test."""
+    client._process.stop()
+    for activity in client._process.activities():
+        if isinstance(activity, Request) and activity.is_held_manually():
+            activity.finish(None)
 
 
 @pytest.fixture

@@ -23,6 +23,6 @@ def work(lock: holdfast.Lock) -> None:
 
 
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
-running = client.schedule(job, "@yearly", work, catch_up=400 * 86_400, drain=60)
+running = client.schedule(job, "@yearly", work, catch_up=400 * 86_400)
 is_scheduled.set()
 running.wait(60)

@@ -1,0 +1,74 @@
+"""The connections, activities and calls of a client in one process. A child gets its own after a fork."""
+
+import threading
+import weakref
+
+from ._activity import Activity
+from ._cancellation import Cancellation
+from ._errors import ClientClosed
+from ._exit import is_too_late
+from ._schedule import Scheduler
+from ._states import ClientState
+from ._thread_cache import ThreadCache
+from ._transport import Transport
+from ._worker import close_all
+
+
+class Process:
+    def __init__(self, transport: Transport, threads: ThreadCache, state: ClientState) -> None:
+        self.transport = transport
+        self.state = state
+        # Whether a call of `close` has said which work it waits for.
+        self.has_reported_wait = False
+        self._threads = threads
+        self._mutex = threading.RLock()
+        # An activity stays alive as long as its thread runs, and a cancellation as long as its call.
+        self._activities: weakref.WeakSet[Activity] = weakref.WeakSet()
+        self._cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
+
+    def activities(self) -> list[Activity]:
+        with self._mutex:
+            return list(self._activities)
+
+    def live_scheduler(self, job: str) -> Scheduler | None:
+        """Returns the scheduler of the job that has not been told to stop."""
+        schedulers = (each for each in self.activities() if isinstance(each, Scheduler))
+        return next((each for each in schedulers if each.name == job and not each.is_stopping()), None)
+
+    def start(self, activity: Activity) -> None:
+        rejected_from = ClientState.DRAINING if activity.is_continuous else ClientState.STOPPING
+        with self._mutex:
+            if self.state >= rejected_from or is_too_late():
+                activity.close()
+                raise ClientClosed
+            if isinstance(activity, Scheduler) and self.live_scheduler(activity.name) is not None:
+                raise ValueError(
+                    f"this client already has a schedule of job {activity.name!r}. "
+                    "Give each task its own job name, or stop the other schedule first"
+                )
+            self._activities.add(activity)
+        activity.start(self._threads)
+
+    def new_cancellation(self) -> Cancellation:
+        """Returns a cancellation for a call, which `stop` will cancel."""
+        cancellation = Cancellation()
+        with self._mutex:
+            self._cancellations.add(cancellation)
+            if self.state >= ClientState.STOPPING:
+                cancellation.cancel()
+        return cancellation
+
+    def advance(self, state: ClientState) -> None:
+        """Enters the state, unless another call of `close` is already beyond it."""
+        with self._mutex:
+            self.state = max(self.state, state)
+
+    def stop(self) -> None:
+        """Ends all calls and waits, and asks all work to stop."""
+        with self._mutex:
+            self.advance(ClientState.STOPPING)
+            cancellations = list(self._cancellations)
+        for cancellation in cancellations:
+            cancellation.cancel()
+        close_all(self.activities())
+        self._threads.close()
