@@ -73,8 +73,8 @@ export const Metadata = Type.Unsafe<Readonly<Record<string, unknown>>>({
   type: 'object',
   additionalProperties: true,
   description:
-    `a JSON object visible to other clients; at most ${limits.metadataBytesMax} bytes as JSON text; numbers are ` +
-    'stored as doubles, so send an integer beyond 2^53 as a string',
+    `a JSON object visible to other clients; at most ${limits.metadataBytesMax} bytes as JSON text; an integer ` +
+    'beyond 2^53 - 1, or another number that a double would round, is rejected, so send it as a string',
 })
 export const MetadataOrNull = Type.Unsafe<Readonly<Record<string, unknown>> | null>({
   type: ['object', 'null'],

@@ -6,6 +6,7 @@ import type { Caller } from '../service/auth/authorizer.ts'
 import { InvalidRequest } from '../service/core/rejections.ts'
 import type { Input } from '../service/core/responder.ts'
 import type { Service } from '../service/service.ts'
+import { withoutInexactNumbers } from './exact-numbers.ts'
 
 /** Accepts only JSON bodies. Any other content type gets status 415, unless the body is empty. */
 export function readJsonBodies(app: FastifyInstance): void {
@@ -48,10 +49,11 @@ function parse(bytes: Buffer): unknown {
   // Decoding would replace invalid UTF-8, and could make two different requests equal.
   if (!isUtf8(bytes)) throw new InvalidRequest('body', 'is not valid UTF-8')
   // PowerShell starts its output with a byte order mark.
-  const body: unknown = JSON.parse(bytes.toString().replace(/^\ufeff/, ''))
+  const text = bytes.toString().replace(/^\ufeff/, '')
+  const body: unknown = JSON.parse(text)
   if (typeof body !== 'object' || body === null || Array.isArray(body))
     throw new InvalidRequest('body', 'is not a JSON object')
-  return body
+  return 'metadata' in body ? JSON.parse(withoutInexactNumbers(text)) : body
 }
 
 const gzipSignature = Buffer.from([0x1f, 0x8b])

@@ -22,6 +22,7 @@ import { waitedTooLong } from '../../service/core/time-slice.ts'
 import { isRelease, treatmentOf } from '../../service/core/roles.ts'
 import type { Service } from '../../service/service.ts'
 import { internalError } from '../errors.ts'
+import { withoutInexactNumbers } from '../exact-numbers.ts'
 import { inputOf, isPercentEncoded } from '../request.ts'
 import { muxPath } from '../routes.ts'
 import { serialize } from '../serializers.ts'
@@ -296,11 +297,10 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
       const { route, params, query } = found
       if (this.#turn === 'overdue' && !treatmentOf(route.operation).isUrgent) throw new ProblemError(waitedTooLong)
       if (text.length > (route.bodyBytesMax ?? limits.bodyBytesMax) + envelopeBytes) throw new ProblemError(tooLarge)
-      const { body = {}, path } = line
-      if (!isObject(body)) throw new InvalidRequest('body', 'is not a JSON object')
+      const body = bodyOf(line, text)
       const cluster = line.cluster ?? undefined
       if (cluster !== undefined && typeof cluster !== 'string') throw new InvalidRequest('cluster', 'is not a string')
-      const input = inputOf({ params, query, body, cluster }, path, this.#headers)
+      const input = inputOf({ params, query, body, cluster }, line.path, this.#headers)
       service.run(route.operation, this.#caller, input, responder)
     } catch (error) {
       if (!(error instanceof ProblemError)) throw error
@@ -389,6 +389,12 @@ function readLine(text: string): Line | number {
   if (typeof method !== 'string' || typeof path !== 'string')
     throw new ProtocolError(`call ${id} has no method or path`)
   return { id, method, path, body, cluster }
+}
+
+/** `text` is the line as it was sent. Throws InvalidRequest. */
+function bodyOf({ body = {} }: Line, text: string): unknown {
+  if (!isObject(body)) throw new InvalidRequest('body', 'is not a JSON object')
+  return 'metadata' in body ? JSON.parse(withoutInexactNumbers(text)).body : body
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

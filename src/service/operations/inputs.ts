@@ -7,10 +7,11 @@ import type { RequestParams, RequestQuery } from '../../api/locks.ts'
 import { asLockName, asRequestId, asSequence, asSessionId } from '../../base/ids.ts'
 import type { LockName, RequestId, Sequence, SessionId } from '../../base/ids.ts'
 import { uniqueId } from '../../base/unique-id.ts'
-import type { Log } from '../../telemetry/log.ts'
 import { InvalidRequest } from '../core/rejections.ts'
 
 const header = 'Idempotency-Key'
+const inexactNumber =
+  'contains an integer beyond 2^53 - 1, or another number that a double would round. Send it as a string'
 
 /**
  * The request id from the body or the idempotency key, or a new one if the client gave none.
@@ -48,10 +49,10 @@ function keyOf(text: string): string {
   return key
 }
 
-/** Metadata is stored as JSON text. Throws InvalidRequest if it is too large or deep, or has a number out of range. */
-export function metadataText(metadata: Readonly<Record<string, unknown>> | undefined, log: Log): string | null {
+/** Metadata is stored as JSON text. Throws InvalidRequest if it is too large or deep, or has an inexact number. */
+export function metadataText(metadata: Readonly<Record<string, unknown>> | undefined): string | null {
   if (metadata === undefined) return null
-  checkMetadata(metadata, log)
+  checkMetadata(metadata)
   const text = JSON.stringify(metadata)
   if (Buffer.byteLength(text) > limits.metadataBytesMax) {
     throw new InvalidRequest('metadata', `must be at most ${limits.metadataBytesMax} bytes as JSON text`)
@@ -60,7 +61,7 @@ export function metadataText(metadata: Readonly<Record<string, unknown>> | undef
 }
 
 /** Checks level by level, so that deep nesting cannot exhaust our stack, or that of a reader. */
-function checkMetadata(metadata: Readonly<Record<string, unknown>>, log: Log): void {
+function checkMetadata(metadata: Readonly<Record<string, unknown>>): void {
   let level: unknown[] = [metadata]
   for (let depth = 0; level.length > 0; depth++) {
     if (depth > limits.metadataDepthMax) {
@@ -68,23 +69,12 @@ function checkMetadata(metadata: Readonly<Record<string, unknown>>, log: Log): v
     }
     const next: unknown[] = []
     for (const value of level) {
-      // 1e400 is valid JSON, but it would not come back as a number.
-      if (value === Infinity || value === -Infinity)
-        throw new InvalidRequest('metadata', 'contains a number that is out of range')
-      if (Number.isInteger(value) && !Number.isSafeInteger(value)) warnOfRounding(log)
+      // The transport passes on every number that a double would change as infinite.
+      if (value === Infinity || value === -Infinity) throw new InvalidRequest('metadata', inexactNumber)
       if (typeof value === 'object' && value !== null) next.push(...Object.values(value))
     }
     level = next
   }
-}
-
-const warnedOfRounding = new WeakSet<Log>()
-
-/** Warns once for each node. A rejection would break programs that put a time in nanoseconds into their metadata. */
-function warnOfRounding(log: Log): void {
-  if (warnedOfRounding.has(log)) return
-  warnedOfRounding.add(log)
-  log.warn('a client sent metadata with an integer beyond 2^53, which is rounded to a double. Send it as a string')
 }
 
 type List = 'locks' | 'sessions' | 'runs'

@@ -182,11 +182,11 @@ export const proclaim = operation({
   responses: { ok: api.ProclaimResponse },
   errors: ['token_stale', 'revision_stale', 'quota_exceeded', 'redis_key'],
   versions: [{ feature: 'proclaim', since: since.proclaim }],
-  command: ({ params, body, backend }) => ({
+  command: ({ params, body }) => ({
     kind: 'proclaim',
     lock: asLockName(params.lock),
     token: asToken(body.token),
-    metadata: metadataText(body.metadata, backend.log),
+    metadata: metadataText(body.metadata),
     revision: body.revision ?? null,
   }),
 })
@@ -244,7 +244,7 @@ function acquireCommand(lock: string, { body, idempotencyKey, backend }: Acquire
     waitMs,
     pollMs: pollMs ?? (session === undefined ? waitMs : limits.pollDefaultMs),
     owner: body.owner ?? null,
-    metadata: metadataText(body.metadata, backend.log),
+    metadata: metadataText(body.metadata),
     once,
     mode,
     permits,

@@ -32,7 +32,7 @@ export const openSession = operation({
     requestId: requestIdOf(idempotencyKey, body.requestId, { isSessionless: true }),
     ttlMs: body.ttlMs ?? limits.ttlDefaultMs,
     name: body.name ?? null,
-    metadata: metadataText(body.metadata, backend.log),
+    metadata: metadataText(body.metadata),
     supportsRevoke: body.supportsRevoke === true && backend.reads.hasVersion(since.revoke),
   }),
 })
