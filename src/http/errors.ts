@@ -1,7 +1,7 @@
 // Error responses for requests that never reach the service: unknown paths and methods, unparsable bodies, and bytes that
 // are not HTTP. Bugs in the server end here, too.
 import { randomUUID } from 'node:crypto'
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
@@ -136,20 +136,39 @@ interface ClientError {
 export function rejectConnection(service: Service, error: ClientError, socket: Duplex): void {
   // The client has sent nothing, and would take an error for the response to its first request.
   if (socket instanceof Socket && socket.bytesRead === 0) return void socket.destroy()
-  // Do not write into the middle of another response, or in its place.
-  if (error.code !== 'ECONNRESET' && socket.writable && socket.writableLength === 0 && !owesResponse(socket)) {
+  const owed = socket.writable ? owedResponse(socket) : null
+  if (owed !== null) return rejectAfter(owed, socket, () => rejectConnection(service, error, socket))
+  // Do not write into the middle of another response.
+  if (error.code !== 'ECONNRESET' && socket.writable && socket.writableLength === 0) {
     socket.write(rawResponse(service, problemOfConnection(error)))
   }
   socket.end(() => socket.destroy())
 }
 
-/**
- * Whether an earlier request, which has arrived completely, has no response yet. Node.js makes the same check
- * when there is no listener for `clientError`.
- */
-function owesResponse(socket: Duplex): boolean {
+/** The response to an earlier request that has arrived completely, if it has not been sent yet. */
+function owedResponse(socket: Duplex): ServerResponse | null {
   const response = pendingResponse(socket)
-  return response !== null && response.req.complete && !response.writableEnded
+  return response?.req.complete === true ? response : null
+}
+
+/** The responses after which their connection is rejected. Node.js reports the error again for each further packet. */
+const lastResponses = new WeakSet<ServerResponse>()
+
+/**
+ * The client would take the error for the result of its earlier request, so it gets that response first. If its
+ * `Content-Length` was too short, that response says that the body is invalid.
+ */
+function rejectAfter(response: ServerResponse, socket: Duplex, reject: () => void): void {
+  if (lastResponses.has(response)) return
+  lastResponses.add(response)
+  // After a parser error, Node.js no longer closes the connection of a client that has gone.
+  const close = (): void => void socket.destroy()
+  if (socket.readableEnded) return close()
+  socket.once('end', close)
+  response.once('close', () => {
+    socket.off('end', close)
+    reject()
+  })
 }
 
 function problemOfConnection(error: ClientError): ProblemDetails {

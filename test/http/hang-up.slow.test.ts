@@ -172,7 +172,7 @@ t.test('a request that is pipelined after the last response of its connection is
 })
 
 t.test('an error for invalid data after a request is never sent as the response to that request', async (t) => {
-  const { port, call, begun } = await serveCalls(t)
+  const { app, port, call, begun } = await serveCalls(t)
   for (const next of ['this is not HTTP\r\n\r\n', `GET / HTTP/1.1\r\nx: ${'x'.repeat(100_000)}\r\n\r\n`]) {
     const socket = await open(port)
     const received: Buffer[] = []
@@ -180,11 +180,43 @@ t.test('an error for invalid data after a request is never sent as the response 
     socket.write(wait)
     const first = await call(begun.length)
     socket.write(next)
+    await once(app.server, 'clientError')
+    t.equal(first.request.respond(granted), true)
     await once(socket, 'close')
-    t.equal(Buffer.concat(received).toString(), '')
-    t.equal(first.request.respond(granted), false)
+    t.match(
+      Buffer.concat(received)
+        .toString()
+        .match(/HTTP\/1.1 \d+/g),
+      [/200/, /4\d\d/],
+    )
   }
   t.match(parseAnswer(await exchange(port, 'this is not HTTP\r\n\r\n')), { status: 400 })
+})
+
+t.test('H14 a client that disconnects after sending invalid data abandons its earlier request', async (t) => {
+  const { app, port, call, begun } = await serveCalls(t)
+  for (const disconnect of ['end', 'resetAndDestroy'] as const) {
+    const socket = await open(port)
+    socket.write(wait)
+    const first = await call(begun.length)
+    socket.write('this is not HTTP')
+    await once(app.server, 'clientError')
+    socket[disconnect]()
+    await eventually(() => (first.abandoned > 0 ? true : null))
+    t.equal(first.request.respond(granted), false)
+  }
+})
+
+t.test('a Content-Length that counts characters instead of bytes gets status 400', async (t) => {
+  const { port, begun } = await serveCalls(t)
+  for (const owner of ['Café', '日本語の名前'])
+    for (const connection of ['keep-alive', 'close']) {
+      const body = JSON.stringify({ owner })
+      const headers = `connection: ${connection}\r\ncontent-type: application/json\r\ncontent-length: ${body.length}`
+      const received = await exchange(port, `POST /v1/locks/a/acquire HTTP/1.1\r\n${headers}\r\n\r\n${body}`)
+      isProblem(t, parseAnswer(received), 'invalid_request', { field: 'body' })
+    }
+  t.equal(begun.length, 0)
 })
 
 t.test('a request that arrives while the server closes gets a regular response', async (t) => {
