@@ -14,8 +14,8 @@ const algorithms = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256
 const clockSkewS = 30
 const cachedMax = 20_000
 const waitingMax = 1000
-/** An `exp` above this, in the year 5138, was given in milliseconds by mistake. */
-const plausibleExpiryMaxMs = 1e14
+/** A larger `exp` is in milliseconds: this is the year 2001 in those, and 33658 in seconds. */
+const expiryMaxS = 1e12
 /** Issuers sign these types for the same audience and subject, but they report an event and authenticate no caller. */
 const eventTypes = /^(?:application\/)?(?:logout|secevent)\+jwt$/i
 
@@ -53,8 +53,6 @@ export class JwtVerifier {
   readonly #cache = new Map<string, VerifiedJwt>()
   #lastCheck: Promise<unknown> = Promise.resolve()
   #waiting = 0
-  /** The issuers whose tokens were reported as never expiring. */
-  readonly #warnedIssuers = new WeakSet<IssuerKeys>()
 
   constructor(deps: AccessDeps) {
     this.#deps = deps
@@ -125,7 +123,6 @@ export class JwtVerifier {
     const result = await this.#verifyWithCurrentKeys(token, issuer)
     this.#waiting--
     if (result.kind !== 'token') return result
-    if (result.expiresAt > plausibleExpiryMaxMs) this.#warnOfExpiry(issuer)
     this.#cache.set(digest, result)
     const [oldest] = this.#cache.keys()
     if (oldest !== undefined && this.#cache.size > cachedMax) this.#cache.delete(oldest)
@@ -153,15 +150,6 @@ export class JwtVerifier {
     const check = this.#lastCheck.then(() => verify(token, issuer, this.#deps.now()))
     this.#lastCheck = check
     return check
-  }
-
-  #warnOfExpiry(issuer: IssuerKeys): void {
-    if (this.#warnedIssuers.has(issuer)) return
-    this.#warnedIssuers.add(issuer)
-    this.#deps.report(
-      'warn',
-      `a JWT of the issuer ${issuer.name} never expires: its claim "exp" must be in seconds, not milliseconds`,
-    )
   }
 }
 
@@ -212,6 +200,7 @@ function credentialOf(
 ): JwtResult {
   const { sub: subject, aud = [], exp = 0 } = payload
   if (typeof subject !== 'string') return { kind: 'wrong', why: 'the JWT has no valid claim "sub"' }
+  if (exp > expiryMaxS) return { kind: 'wrong', why: 'the claim "exp" of the JWT must be in seconds, not milliseconds' }
   if (key instanceof Uint8Array) return { kind: 'wrong', why: 'the JWT is signed with a shared secret' }
   if (eventTypes.test(typ ?? '')) return { kind: 'wrong', why: `a JWT of the type ${typ} is not a credential` }
   return {

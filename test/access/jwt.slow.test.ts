@@ -168,21 +168,17 @@ t.test('during a key rotation, a JWT without a key ID is checked against every k
   isProblem(t, await read(next.sign({ aud: 'vault' })), 'unauthenticated', { detail: /not meant for/ })
 })
 
-t.test('a JWT whose expiry is in milliseconds is accepted with one warning', async (t) => {
-  const { keySet, sign } = await signer('one')
-  const warnings: string[] = []
-  const jwts = new JwtVerifier({
-    directory: t.testdir({ keySet }),
-    now: () => startS * 1000,
-    report: (_, text) => warnings.push(text),
-  })
-  jwts.trust({ k8s: { issuer: claims.iss, audience: 'holdfast', keys: 'keySet' } })
-  await jwts.verifyCached(await sign())
-  t.same(warnings, [])
-  for (const exp of [startS * 1000, startS * 1000 + 1])
-    t.has(await jwts.verifyCached(await sign({ exp })), { kind: 'token' })
-  t.match(warnings.join('\n'), /^a JWT of the issuer k8s never expires.*$/)
-})
+t.test(
+  'a JWT whose expiry is in milliseconds is rejected, but one that lasts until the year 9999 is not',
+  async (t) => {
+    const { keySet, sign } = await signer('one')
+    const jwts = new JwtVerifier({ directory: t.testdir({ keySet }), now: () => startS * 1000, report: () => {} })
+    jwts.trust({ k8s: { issuer: claims.iss, audience: 'holdfast', keys: 'keySet' } })
+    for (const exp of [(startS - 86_400) * 1000, (startS + 600) * 1000, startS * 1e9])
+      t.match(await jwts.verifyCached(await sign({ exp })), { kind: 'wrong', why: /must be in seconds/ })
+    t.has(await jwts.verifyCached(await sign({ exp: Date.UTC(9999, 11, 31) / 1000 })), { kind: 'token' })
+  },
+)
 
 t.test('at most 1,000 JWTs wait for their verification', async (t) => {
   const { keySet, sign } = await signer('one')
