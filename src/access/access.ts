@@ -3,9 +3,11 @@
 // the current policy.
 //
 // The policy comes from the access file until the cluster replicates its identities. From then on the cluster's document
-// replaces the file's identities and issuers entirely, so no old copy of the file can revive a key.
+// replaces the file's identities and issuers, so no old copy of the file can revive a key. The file can still revoke
+// one at this node.
 import { emergencyMaxMs } from './access-file.ts'
 import type { AccessFile } from './access-file.ts'
+import { revokedKeyIds } from './edits.ts'
 import type { AccessMode } from './flags.ts'
 import type { AccessDeps } from './issuer-keys.ts'
 import { hashKey, keyPrefix } from './access-keys.ts'
@@ -61,7 +63,7 @@ export class Access {
     this.#policy = new Policy(file)
   }
 
-  /** The identities and issuers in effect. */
+  /** The identities and issuers in effect, without the revocations that apply only at this node. */
   get document(): AccessFile {
     return this.#policy.file
   }
@@ -110,7 +112,7 @@ export class Access {
     const file =
       this.#replicated === null ? this.#file : { ...this.#replicated.document, ...(emergencyKey && { emergencyKey }) }
     const before = this.#policy
-    this.#policy = new Policy(file)
+    this.#policy = new Policy(file, revokedKeyIds(this.#file))
     this.jwts.trust(file.issuers ?? {}, cause === 'startup' ? 'startup' : 'reload')
     for (const changed of this.#listeners) changed({ before, after: this.#policy, cause })
   }

@@ -99,6 +99,14 @@ export function withoutCredentials(
   return { file: { ...file, identities: Object.fromEntries(identities) }, keys, subjects }
 }
 
+export function allKeys({ identities }: AccessFile): readonly KeyEntry[] {
+  return Object.values(identities).flatMap(({ keys = [] }) => keys)
+}
+
+export function revokedKeyIds(file: AccessFile): ReadonlySet<string> {
+  return new Set(allKeys(file).flatMap((key) => (key.revoked === true ? [key.id] : [])))
+}
+
 export function withoutIdentity(file: AccessFile, name: string): AccessFile {
   return { ...file, identities: Object.fromEntries(Object.entries(file.identities).filter(([each]) => each !== name)) }
 }

@@ -38,7 +38,8 @@ export class Policy {
   readonly #keys = new Map<string, KnownKey>()
   readonly #subjects = new Map<string, Identity>()
 
-  constructor(file: AccessFile) {
+  /** The keys with the ids in `alsoRevoked` count as revoked, although `file` does not say so. */
+  constructor(file: AccessFile, alsoRevoked: ReadonlySet<string> = new Set()) {
     this.file = structuredClone(file)
     this.digest = hash('sha256', JSON.stringify(file)).slice(0, 12)
     // The emergency key comes first, so that it cannot take the place of a revoked key with the same id.
@@ -46,7 +47,8 @@ export class Policy {
     for (const [name, given] of Object.entries(file.identities)) {
       const identity: Identity = { name, permissions: permissionsOf(given), limit: given.limit ?? defaultQuota }
       this.#identities.set(name, identity)
-      for (const entry of given.keys ?? []) this.#addKey(identity, entry)
+      for (const entry of given.keys ?? [])
+        this.#addKey(identity, alsoRevoked.has(entry.id) ? { ...entry, revoked: true } : entry)
       for (const [issuer, subjects] of Object.entries(given.subjects ?? {}))
         for (const subject of subjects) this.#subjects.set(`${issuer} ${subject}`, identity)
     }

@@ -7,7 +7,7 @@ import { accessSettings, ConfigSource } from '../base/config-source.ts'
 import { AccessFileError, parseAccessFile } from './access-file.ts'
 import type { AccessFile } from './access-file.ts'
 import { Access } from './access.ts'
-import { isValidAt } from './edits.ts'
+import { allKeys, isValidAt, revokedKeyIds } from './edits.ts'
 import type { AccessFlags } from './flags.ts'
 import type { AccessDeps } from './issuer-keys.ts'
 import { policyWarnings } from './policy-warnings.ts'
@@ -100,14 +100,10 @@ export class ReloadingAccess {
     }
   }
 
-  /** An operator who edits the file out of habit must learn that this has no effect. Returns whether the file is fine. */
+  /** An operator who edits the file out of habit must learn that the cluster ignores it. Returns whether the file is fine. */
   #acceptUnlessIgnored(): boolean {
     const ignored = this.#parsed === null ? null : this.#ignoredEdit(this.#parsed)
-    if (ignored !== null)
-      this.#source.reject(
-        `in the access file ${this.#options.file}, ${ignored}, but that has no effect, because the cluster replicates ` +
-          'its identities. Make the change with `holdfast identity`, or undo it in the file',
-      )
+    if (ignored !== null) this.#source.reject(`in the access file ${this.#options.file}, ${ignored}`)
     else if (this.#parsed !== null) this.#source.accept()
     return ignored === null
   }
@@ -116,13 +112,14 @@ export class ReloadingAccess {
   #ignoredEdit(file: AccessFile): string | null {
     const { document, revision } = this.access
     if (revision === 0) return null
-    const keysOf = ({ identities }: AccessFile) => Object.values(identities).flatMap(({ keys = [] }) => keys)
-    const revoked = new Set(keysOf(file).flatMap((key) => (key.revoked === true ? [key.id] : [])))
-    const valid = keysOf(document).find((key) => revoked.has(key.id) && isValidAt(key, this.#options.now()))
-    if (valid !== undefined) return `the key ${valid.id} is revoked`
+    const because = 'because the cluster replicates its identities'
+    const revoked = revokedKeyIds(file)
+    const valid = allKeys(document).find((key) => revoked.has(key.id) && isValidAt(key, this.#options.now()))
+    if (valid !== undefined)
+      return `the key ${valid.id} is revoked, but only at this node, ${because}. Run \`holdfast identity revoke ${valid.id}\``
     const harmless = [this.#baseline, document, { identities: {} }]
-    const isHarmless = harmless.some((each) => isDeepStrictEqual(replicatedPart(each), replicatedPart(file)))
-    return isHarmless ? null : 'the identities have changed'
+    if (harmless.some((each) => isDeepStrictEqual(replicatedPart(each), replicatedPart(file)))) return null
+    return `the identities have changed, but that has no effect, ${because}. Make the change with \`holdfast identity\`, or undo it in the file`
   }
 
   /** Once the identities are replicated, the files of the nodes may differ. */
