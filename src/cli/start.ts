@@ -8,7 +8,7 @@ import { Failure, failureAsJson, failureOf } from './common/failures.ts'
 import { exitOnSignalsAsPid1 } from './supervise/pid1.ts'
 import { flushStderr, keepStderrBlocking, Output, writeErr, writeFinalErr } from './output/output.ts'
 import { exitWithNpx, nodeStopSignals } from './supervise/parent-exit.ts'
-import { encodingWarnings } from './supervise/raw-arguments.ts'
+import { encodingWarnings, rejectChangedInputs } from './supervise/raw-arguments.ts'
 import { raiseCaughtSignal, signalToRaise } from './supervise/signals.ts'
 import { isServe, serve } from './commands/serve.ts'
 import { printable } from './output/table.ts'
@@ -20,9 +20,13 @@ const flushMaxMs = 2000
 export async function start(): Promise<void> {
   exitOnSignalsAsPid1()
   exitWithNpx(isServe(process.argv) ? nodeStopSignals : undefined)
-  for (const warning of encodingWarnings()) new Output({ json: wantsJson() }).remark(printable(warning))
-  if (isServe(process.argv)) await serve().catch((error: unknown) => process.exit(reportFailure(error)))
-  else await runCommand()
+  if (!isServe(process.argv)) return runCommand()
+  warnOfEncodings()
+  await serve().catch((error: unknown) => process.exit(reportFailure(error)))
+}
+
+function warnOfEncodings(): void {
+  for (const warning of encodingWarnings()) new Output({ json: wantsJson() }).remark(warning)
 }
 
 async function runCommand(): Promise<never> {
@@ -30,6 +34,8 @@ async function runCommand(): Promise<never> {
   process.on('uncaughtException', exitAsBug)
   process.on('unhandledRejection', exitAsBug)
   try {
+    rejectChangedInputs()
+    warnOfEncodings()
     const program = await createProgram(process.argv[2])
     await program.parseAsync()
   } catch (error) {

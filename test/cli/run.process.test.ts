@@ -360,7 +360,24 @@ t.test("the command's arguments keep all their bytes, even if they are not UTF-8
   t.has(await inShell(`cmp <(${print}) <(holdfast run bytes -- ${print})`), { code: 0, out: '', err: '' })
 })
 
-t.test('a lock name or variable that is not UTF-8 gets a warning, but a real U+FFFD does not', async (t) => {
-  const { err } = await inShell(`A=$'\\351' B=\ufffd holdfast run $'caf\\351' --owner \ufffd -- true`)
-  t.same(err.match(/(?<=holdfast: ).*(?= is not valid UTF-8)/g), ['argument 2', 'the environment variable A'])
+t.test('a name that is not UTF-8 is rejected, because it could not be told from another', async (t) => {
+  const commands = {
+    [`holdfast run $'caf\\351' -- echo ran`]: 'argument 2',
+    [`holdfast run --once $'caf\\351' latin -- echo ran`]: 'argument 3',
+    [`holdfast acquire -- $'caf\\351'`]: 'argument 3',
+    [`holdfast file read -- $'caf\\351'`]: 'argument 4',
+    [`HOLDFAST_LOCK=$'caf\\351' holdfast file read a`]: 'the environment variable HOLDFAST_LOCK',
+  }
+  for (const [command, input] of Object.entries(commands))
+    t.has(await inShell(command), {
+      code: 112,
+      out: '',
+      err: `holdfast: ${input} is not valid UTF-8. Nothing was done\n`,
+    })
+})
+
+t.test('a variable of the command that is not UTF-8 gets a warning, but a real U+FFFD does not', async (t) => {
+  const { code, err } = await inShell(`A=$'\\351' B=\ufffd holdfast run caf\ufffd --owner \ufffd -- true`)
+  t.equal(code, 0)
+  t.same(err.match(/(?<=holdfast: ).*(?= is not valid UTF-8)/g), ['the environment variable A'])
 })

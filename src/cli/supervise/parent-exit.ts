@@ -32,8 +32,12 @@ export function exitWithParent(stopSignals = terminationSignals): void {
 
 /** Like `exitWithParent`, but only if this process was started by npx. */
 export function exitWithNpx(stopSignals = terminationSignals): void {
+  if (isStartedByNpx()) exitWithParent(stopSignals)
+}
+
+export function isStartedByNpx(): boolean {
   // All descendants of npx inherit this variable, so also check that the parent or grandparent is npx.
-  if (process.env['npm_command'] === 'exec' && ancestorPids().split(' ').some(isNpx)) exitWithParent(stopSignals)
+  return process.env['npm_command'] === 'exec' && ancestorPids().split(' ').some(isNpx)
 }
 
 /**
