@@ -22,8 +22,19 @@ export async function makeDirectory(directory: string): Promise<void> {
   const path = resolve(directory)
   const topmostMade = (await mkdir(path, { recursive: true })) ?? path
   for (let made = path; ; made = dirname(made)) {
-    await syncDirectory(dirname(made))
+    await syncEntry(made)
     if (made === topmostMade) return
+  }
+}
+
+/** Makes the entry of `directory` in its parent durable. */
+async function syncEntry(directory: string): Promise<void> {
+  try {
+    await syncDirectory(dirname(directory))
+  } catch (error) {
+    if (!(error instanceof Error && 'code' in error && error.code === 'EACCES')) throw error
+    // A parent that may not be listed cannot be opened. On ext4, XFS and Btrfs, syncing a new directory covers its entry.
+    await syncDirectory(directory)
   }
 }
 
