@@ -3,13 +3,15 @@
 //
 // Creating or deleting a file changes the directory's mtime, which is read after each write and costs 2 us. After a
 // change, the directory is listed and synced. It is listed again a second later, since two changes within one tick of
-// the file system's clock have the same mtime. A poll covers idle nodes and the files outside the directory.
+// the file system's clock have the same mtime. A poll covers idle nodes, the files outside the directory, and a
+// write-ahead log that was emptied.
 import { fstatSync, type Stats, statSync } from 'node:fs'
 import { type FileHandle, open, readdir, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { asError } from '../base/assert.ts'
 import { damaged } from './damage.ts'
 import { type Database, exists, liveTables } from './level-directory.ts'
+import { LogRepair } from './log-repair.ts'
 import { isMissingFile } from './torn-write.ts'
 
 /** The longest tick of a file system's clock. */
@@ -38,6 +40,7 @@ export class DirectoryWatcher {
   readonly #database: Database
   readonly #observer: DirectoryObserver | undefined
   readonly #handle: FileHandle
+  readonly #logRepair: LogRepair
   /** The last listing in which nothing was missing. */
   #intact: Listing
   /** The directory as it was before its last check and sync. */
@@ -58,6 +61,7 @@ export class DirectoryWatcher {
     this.#database = source.database
     this.#observer = source.observer
     this.#handle = handle
+    this.#logRepair = new LogRepair(source.database)
     this.#intact = intact
     this.#synced = intact.directory
     if (source.observer === undefined) return
@@ -84,6 +88,14 @@ export class DirectoryWatcher {
       await this.#verify()
       throw error
     }
+    // On macOS, neither O_DSYNC nor LevelDB's fsync flushes the drive's cache. Node.js syncs with F_FULLFSYNC, which does.
+    if (process.platform === 'darwin') await this.#handle.sync()
+    await this.#syncIfChanged()
+    const { newestLog } = this.#intact
+    if (newestLog !== null) this.#logRepair.recordSize(newestLog.path)
+  }
+
+  async #syncIfChanged(): Promise<void> {
     // The path shows whether the directory was replaced. A directory that was moved is found only through its handle.
     const stats = statSync(this.#directory, { throwIfNoEntry: false }) ?? fstatSync(this.#handle.fd)
     if (!this.#hasLoss && stats.mtimeMs === this.#synced.mtimeMs && isSameFile(stats, this.#synced)) return
@@ -100,12 +112,27 @@ export class DirectoryWatcher {
     clearTimeout(this.#tickTimer)
     clearInterval(this.#pollTimer)
     await this.#polling
+    await this.#repairLog()
     await this.#handle.close()
   }
 
   #poll(): void {
     // The observer already knows of a loss. After any other error, the next poll tries again.
-    this.#polling = this.#polling.then(() => this.#verify()).catch(() => {})
+    this.#polling = this.#polling
+      .then(() => this.#verify())
+      .then(() => this.#repairLog())
+      .catch(() => {})
+  }
+
+  async #repairLog(): Promise<void> {
+    if (this.#hasLoss) return
+    // LevelDB may have deleted the log meanwhile. After any other error, the next poll tries again.
+    const emptied = await this.#logRepair.repairIfEmptied().catch(() => null)
+    if (emptied === null) return
+    this.#observer?.warn(
+      `another program has emptied ${emptied}, so this node wrote its content again from memory. The *.log files in ` +
+        'the data directory hold data: exclude them from log rotation and cleanup',
+    )
   }
 
   async #verify(): Promise<void> {

@@ -116,6 +116,13 @@ export async function clearRange(database: Database, { gte, lt }: { gte: Buffer;
   await database.compactRange(gte, lt)
 }
 
+/** Writes what only the write-ahead log has to a table. LevelDB then starts a new log, and deletes the old one. */
+export async function flushMemtable(database: Database): Promise<void> {
+  // Every compaction begins with that step, and no table has a key in this range.
+  const beforeAllKeys = Buffer.alloc(0)
+  if (canCompact(database)) await database.compactRange(beforeAllKeys, beforeAllKeys)
+}
+
 /** The file numbers of the tables that hold the database's current content. */
 export function liveTables(database: Database): ReadonlySet<number> {
   const description = canCompact(database) ? database.getProperty('leveldb.sstables') : ''

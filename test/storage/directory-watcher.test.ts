@@ -7,6 +7,7 @@ import {
   renameSync,
   rmSync,
   symlinkSync,
+  truncateSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs'
@@ -162,6 +163,31 @@ void t.test('rotations, compactions, a symbolic link, a backup and unneeded file
   const reopened = await openLevelLogStore(directory)
   t.equal(reopened.stored.lastIndex, last)
   await reopened.close()
+})
+
+async function lastIndexIn(directory: string): Promise<number> {
+  const store = await openLevelLogStore(directory)
+  await store.close()
+  return store.stored.lastIndex
+}
+
+for (const last of [10, 12])
+  void t.test(`an emptied write-ahead log is repaired and reported, after ${last - 10} more writes`, async (t) => {
+    const { observer, reported } = observe()
+    const { directory, store } = await openLog(t, { observer })
+    truncateSync(newest(directory, '.log'))
+    await fillLog(store, { from: 11, to: last })
+    t.match(await reported, /^warning: another program has emptied .*\.log/)
+    t.equal(await lastIndexIn(copyOf(directory, 'crashed')), last)
+    await store.close()
+  })
+
+void t.test('a write-ahead log that was emptied since the last poll is repaired when the log closes', async (t) => {
+  const { directory, store } = await openLog(t)
+  truncateSync(newest(directory, '.log'))
+  await fillLog(store, { from: 11, to: 11 })
+  await store.close()
+  t.equal(await lastIndexIn(directory), 11)
 })
 
 const journalLosses: Record<string, (journal: string) => void> = {
