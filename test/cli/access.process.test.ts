@@ -115,12 +115,13 @@ t.test('only the two rolling restarts that enable access control count as a migr
     t.notOk(isMigration(nodes), nodes)
 })
 
-t.test('key add warns if its output goes to a file that every user can read', async (t) => {
+t.test('a key that is redirected to a file is private, and the access file is not', async (t) => {
   const cwd = temporaryDirectory(t)
-  const add = (umask: string): string => {
-    const script = `umask ${umask}; "$0" "$1" key add ann --hold a/ > ${umask}.key`
-    return spawnSync('sh', ['-c', script, process.execPath, program], { cwd, encoding: 'utf8' }).stderr
+  for (const [index, command] of ['add ann --hold a/', 'add ann --json', 'emergency'].entries()) {
+    const script = `umask 002; "$0" "$1" key ${command} >${index}.key`
+    t.equal(spawnSync('sh', ['-c', script, process.execPath, program], { cwd }).status, 0)
+    t.match(readFileSync(join(cwd, `${index}.key`), 'utf8'), /hf_/)
+    t.equal(statSync(join(cwd, `${index}.key`)).mode & 0o777, 0o600, command)
   }
-  t.match(add('022'), 'chmod 600')
-  t.notMatch(add('077'), 'chmod 600')
+  t.equal(statSync(join(cwd, 'access.json')).mode & 0o777, 0o644)
 })

@@ -1,9 +1,11 @@
 // Tests `holdfast identity` against a node.
 import t from 'tap'
-import { writeFileSync } from 'node:fs'
+import { execFile } from 'node:child_process'
+import { statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { startGuarded } from '../support/http/guarded.ts'
-import { holdfast } from '../support/processes/command-line.ts'
+import { holdfast, program } from '../support/processes/command-line.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 t.test('an administrator replicates the identities, changes them, and applies an exported policy', async (t) => {
@@ -52,4 +54,25 @@ t.test('an administrator replicates the identities, changes them, and applies an
     (await identity('remove ann')).out,
     /^removed key \w+ of ann\nremoved subject .*\nremoved the identity ann\n$/,
   )
+})
+
+t.test('a new key that is redirected to a file is private', async (t) => {
+  const { app, keys } = await startGuarded(t, { admin: { administer: true } })
+  const variables = { HOLDFAST_ENDPOINTS: await app.listen({ host: '127.0.0.1', port: 0 }), HOLDFAST_KEY: keys.admin }
+  await holdfast(t, ['identity', 'replicate'], variables)
+  for (const command of ['add ann --hold a/', 'rotate ann']) {
+    const file = join(temporaryDirectory(t), 'ann.key')
+    const script = `umask 022; "$0" "$1" identity ${command} >"$2"`
+    const env = { ...process.env, ...variables }
+    await promisify(execFile)('sh', ['-c', script, process.execPath, program, file], { env })
+    t.equal(statSync(file).mode & 0o777, 0o600, command)
+  }
+})
+
+t.test('a policy that is not UTF-8 is rejected, because its lock names would change', async (t) => {
+  const { app, keys } = await startGuarded(t, { admin: { administer: true } })
+  const variables = { HOLDFAST_ENDPOINTS: await app.listen({ host: '127.0.0.1', port: 0 }), HOLDFAST_KEY: keys.admin }
+  const policy = join(temporaryDirectory(t), 'policy.json')
+  writeFileSync(policy, JSON.stringify({ identities: { ann: { hold: ['café/'] } } }), 'latin1')
+  t.match(await holdfast(t, ['identity', 'apply', policy], variables), { code: 112, err: /not valid UTF-8/ })
 })

@@ -1,5 +1,6 @@
 // `holdfast identity`: reads and changes the identities that the cluster replicates. Each subcommand is one request.
-import { text as readStream } from 'node:stream/consumers'
+import { isUtf8 } from 'node:buffer'
+import { buffer as readStream } from 'node:stream/consumers'
 import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
 import { checkAccessFile, parseAccessFile, scopedPermissions } from '../../access/access-file.ts'
@@ -12,10 +13,10 @@ import type { Checked } from '../../client/internal.ts'
 import { clusterAction } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
-import { readText } from '../common/files.ts'
+import { readBytes } from '../common/files.ts'
 import { count, duration, withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
-import { validate, warnOfReadableKey, withGrantFlags, withKeyFlags } from '../common/identities.ts'
+import { makeStdoutPrivate, validate, withGrantFlags, withKeyFlags } from '../common/identities.ts'
 import type { KeyFlags } from '../common/identities.ts'
 import { consequenceLines, isConsequences } from '../output/consequences.ts'
 import { endedLines, identityLines } from '../output/identity-tables.ts'
@@ -167,9 +168,11 @@ async function exportPolicy(cluster: Cluster, flags: ConnectionFlags & { readonl
 }
 
 async function applyPolicy(cluster: Cluster, path: string, flags: ApplyFlags): Promise<void> {
-  const text = path === '-' ? await readStream(process.stdin) : readText(path)
-  if (text === null) throw new Failure('usage', `${path} does not exist`)
-  const { identities, issuers } = validate(`invalid policy ${path}`, () => parseAccessFile(text))
+  const bytes = path === '-' ? await readStream(process.stdin) : readBytes(path)
+  if (bytes === null) throw new Failure('usage', `${path} does not exist`)
+  // Decoding would replace invalid bytes, and so change the lock names in the permissions.
+  if (!isUtf8(bytes)) throw new Failure('usage', `invalid policy ${path}: it is not valid UTF-8`)
+  const { identities, issuers } = validate(`invalid policy ${path}`, () => parseAccessFile(bytes.toString()))
   const { revision, prune, dryRun } = flags
   const response = await post(cluster, '/v1/identities', { identities, issuers, revision, prune, dryRun }, isChange)
   report(cluster, response, changeLines(response, { isDryRun: dryRun === true }))
@@ -186,13 +189,13 @@ async function setFields(cluster: Cluster, name: string, flags: SetFlags): Promi
 }
 
 async function createKey(cluster: Cluster, path: string, body: object): Promise<void> {
+  makeStdoutPrivate()
   const response = await post(cluster, path, body, isNewKey)
   const { identity, id, key, expires } = response
   report(cluster, response, [key])
   const { output } = cluster
   const until = expires === null ? '' : `, valid until ${expires}`
   output.remark(printable(`created key ${id} for ${identity}${until}; it will not be shown again`))
-  warnOfReadableKey(output)
 }
 
 async function endCredentials(cluster: Cluster, given: string, how: 'revoke' | 'remove'): Promise<void> {

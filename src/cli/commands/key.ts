@@ -21,7 +21,7 @@ import { pathMistake, pathWarning } from '../../base/typed-path.ts'
 import { Failure } from '../common/failures.ts'
 import { readText, replaceFile } from '../common/files.ts'
 import { withExamples } from '../common/flags.ts'
-import { parseWhen, validate, warnOfReadableKey, withGrantFlags, withKeyFlags } from '../common/identities.ts'
+import { makeStdoutPrivate, parseWhen, validate, withGrantFlags, withKeyFlags } from '../common/identities.ts'
 import type { KeyFlags } from '../common/identities.ts'
 import { endedLines, identityLines } from '../output/identity-tables.ts'
 import { Output } from '../output/output.ts'
@@ -79,6 +79,7 @@ function add(
   name: string,
   { file, json, expires, note, ...permissions }: FileFlags & KeyFlags & PermissionFields,
 ): void {
+  makeStdoutPrivate()
   const { key, id, sha256 } = createKey()
   const added = { id, sha256, created: new Date().toISOString(), ...(expires && { expires }), ...(note && { note }) }
   const fileWarning = pathWarning(file)
@@ -104,10 +105,10 @@ function add(
   const permanent = permanentKeyWarning(before, name, added)
   if (permanent !== null) output.remark(`warning: ${permanent}`)
   for (const warning of policyWarnings(after)) output.remark(warning)
-  warnOfReadableKey(output)
 }
 
 function addEmergencyKey({ file, json, expires }: FileFlags & { readonly expires?: string }): void {
+  makeStdoutPrivate()
   const { key, id, sha256 } = createKey()
   const emergencyKey = { id, sha256, expires: expires ?? parseWhen('1h') }
   if (expiryOf(emergencyKey) > Date.now() + emergencyMaxMs)
@@ -116,7 +117,6 @@ function addEmergencyKey({ file, json, expires }: FileFlags & { readonly expires
   const output = new Output({ json })
   output.result({ id, key, expires: emergencyKey.expires }, () => [key])
   output.remark(`created key ${id}, an administrator until ${emergencyKey.expires} at each node that has ${file}`)
-  warnOfReadableKey(output)
 }
 
 function endCredentials(target: string, flags: FileFlags, how: 'revoke' | 'remove'): void {
@@ -139,7 +139,7 @@ function endCredentials(target: string, flags: FileFlags, how: 'revoke' | 'remov
     endedLines(ended, how),
   )
   output.remark(
-    `copy ${flags.file} to every node to apply the change. If the cluster replicates its identities, run \`holdfast identity ${how}\` instead`,
+    `copy ${flags.file} to every node to apply the change. If the cluster replicates its identities, run \`holdfast identity ${how}\`, which applies to all nodes`,
   )
 }
 

@@ -6,8 +6,13 @@ import { Failure } from './failures.ts'
 
 /** Returns null if the file does not exist. */
 export function readText(file: string): string | null {
+  return readBytes(file)?.toString() ?? null
+}
+
+/** Returns null if the file does not exist. */
+export function readBytes(file: string): Buffer | null {
   try {
-    return fs.readFileSync(file, 'utf8')
+    return fs.readFileSync(file)
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return null
     throw new Failure('usage', `cannot read ${file} (${codeOf(error)})`, { cause: error })

@@ -1,11 +1,10 @@
 // The flags and checks that `holdfast key` and `holdfast identity` share.
-import { fstatSync } from 'node:fs'
+import { fchmodSync, fstatSync } from 'node:fs'
 import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
 import { AccessFileError, defaultQuota, expiryForms, parseExpiry } from '../../access/access-file.ts'
 import type { AccessFile, KeyEntry } from '../../access/access-file.ts'
 import { parseDuration } from '../../base/durations.ts'
-import type { Output } from '../output/output.ts'
 import { printable } from '../output/table.ts'
 import { Failure } from './failures.ts'
 import { count } from './flags.ts'
@@ -57,11 +56,24 @@ export function parseWhen(text: string): string {
   return at.toISOString()
 }
 
-/** The mode of the file is left alone, because an application that runs as another user may read it. */
-export function warnOfReadableKey(output: Output): void {
+/** Call this before a key is created. If stdout is a file, only its owner may then read it. */
+export function makeStdoutPrivate(): void {
+  if (!isStdoutShared()) return
+  try {
+    fchmodSync(1, 0o600)
+  } catch {
+    // Some file systems ignore the change without an error, so the result is checked instead.
+  }
+  if (isStdoutShared())
+    throw new Failure(
+      'usage',
+      'no key was created, because other users could read the output file, and its mode cannot be changed. Delete the file, run `umask 077`, and try again',
+    )
+}
+
+function isStdoutShared(): boolean {
   const stdout = fstatSync(1)
-  if (stdout.isFile() && (stdout.mode & 0o004) !== 0)
-    output.remark('the key was written to a file that every user can read. Restrict it with `chmod 600`')
+  return stdout.isFile() && (stdout.mode & 0o077) !== 0
 }
 
 /** Reports an AccessFileError of `make` as a mistake of the user. */

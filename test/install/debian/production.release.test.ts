@@ -29,9 +29,8 @@ const desk = await bootDebian(t, shared)
 await connect(desk, hosts)
 await desk.shell('dpkg --install holdfast_*.deb; mkdir ~/cluster; cp holdfast_*.deb ~/cluster; touch ~/state')
 
-/** Keeps its variables and its umask between calls, like the reader's shell. */
-const workstation: Shell = (commands) =>
-  desk.shell(`cd ~/cluster; . ~/state\n${commands}\n{ export -p; umask -p; } >~/state`)
+/** Keeps its variables between calls, like the reader's shell. */
+const workstation: Shell = (commands) => desk.shell(`cd ~/cluster; . ~/state\n${commands}\nexport -p >~/state`)
 
 function hostNamed(name: string): Machine {
   const host = hosts.get(name)
