@@ -39,6 +39,7 @@ func (c *Client) Acquire(ctx context.Context, name string, opts ...Option) (*Loc
 	if err != nil {
 		return nil, err
 	}
+	grant.isByHand = true
 	return c.hold(context.WithoutCancel(ctx), grant, nil), nil
 }
 
@@ -93,7 +94,7 @@ func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 		c.pending.Add(len(grants))
 		c.pending.Done()
 	}()
-	ctx, cancel := c.untilClosed(ctx)
+	ctx, cancel := c.open.limit(ctx)
 	defer cancel(nil)
 	if a.maxWait != nil {
 		a.waitUntil = c.now().Add(*a.maxWait)

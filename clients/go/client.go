@@ -24,23 +24,27 @@ type Client struct {
 	locks     sync.Map     // has each *Lock as a key
 	groups    sync.Map     // has the group of each *partitioner
 	schedules scheduleRegistry
+	work      runningWork
 
-	// Close has three phases. The end of scheduling stops only the schedules that drain.
-	// The end of open stops all waits and all work. The end of running also stops
-	// renewals, releases and withdrawals.
-	scheduling, open, running context.Context
+	// Close ends these phases in order.
+	serving phase // Its end stops leaders, partitions and the requests of schedules.
+	open    phase // Its end stops all other waits and work.
+	running phase // Its end stops renewals, releases and withdrawals.
+	// Only CloseWithin ends these, when its limit has passed.
+	draining   phase
+	waiting    phase
+	closeLimit atomic.Int64 // a time.Duration
 
-	beginDrain context.CancelFunc
-	beginClose context.CancelCauseFunc
-	endClose   context.CancelCauseFunc
+	closed   chan struct{} // closed when closeErr is set
+	closeErr error
 
 	mu      sync.Mutex     // orders additions to drains and pending before the waits of Close
-	drains  sync.WaitGroup // schedules with the option Drain
+	drains  sync.WaitGroup // schedules, until their drain has ended
 	pending sync.WaitGroup // acquires and locks
 	// cleanups are withdrawals and releases that no caller waits for. Only something
 	// that is pending may add one.
 	cleanups     sync.WaitGroup
-	hasAbandoned atomic.Bool // whether Close has cut a cleanup short
+	hasAbandoned atomic.Bool // whether Close has cut a release or a withdrawal short
 }
 
 // New returns a client, or an error if the configuration is invalid. The client
@@ -52,12 +56,12 @@ func New(config Config) (*Client, error) {
 func newClient(config Config, now clock, network network) (*Client, error) {
 	config = config.withDefaults()
 	origins, endpointsErr := parseEndpoints(strings.Join(config.Endpoints, ","), config.TLS != nil)
-	running, endClose := context.WithCancelCause(context.Background())
+	running := newPhase()
 	key, keyErr := loadKey(running, config)
 	tlsConfig, tlsErr := loadTLS(config, origins)
 	headers, headersErr := loadHeaders(config)
 	if err := cmp.Or(endpointsErr, keyErr, tlsErr, headersErr, inRange("Timeout", config.Timeout, time.Millisecond, day)); err != nil {
-		endClose(nil)
+		running.end()
 		return nil, fmt.Errorf("holdfast: %w", err)
 	}
 	c := &Client{
@@ -66,89 +70,19 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 		timeout: config.Timeout,
 		log:     config.Logger,
 		now:     now,
+
+		serving:  newPhase(),
+		open:     newPhase(),
+		running:  running,
+		draining: newPhase(),
+		waiting:  newPhase(),
+		closed:   make(chan struct{}),
 	}
 	router := newRouter(origins, config, config.hasKey() || headers.hasSecret, now, func(origin string) *endpoint {
 		return newEndpoint(origin, network, tlsConfig, c.lag, func() bool { return c.held.Load() > 0 })
 	})
 	c.transport = &transport{router: router, throttle: newThrottle(), withdrawals: newThrottle(), lag: c.lag, key: key, headers: headers.lines, now: now, log: c.log}
-	c.scheduling, c.beginDrain = context.WithCancel(context.Background())
-	c.open, c.beginClose = context.WithCancelCause(context.Background())
-	c.running, c.endClose = running, endClose
 	return c, nil
-}
-
-// Close cancels all waits and the contexts of all locks with the cause
-// [ErrClosed]. It then waits until each lock's work has returned, or its holder
-// has called [Lock.Release], and the lock is released. It may return before the
-// work of a lost lock has ended.
-//
-// Close never releases a lock whose work may still run. After [Config.Timeout]
-// it leaves the remaining locks to expire, and returns an error. Work must
-// therefore not call Close itself. Calls that the client is still retrying in the
-// background get at most a third of that time. Close stops all goroutines of the
-// client, and may be called more than once.
-//
-// Before all of this, Close stops the schedules that have the option [Drain], and
-// waits for their runs in progress. The rest of the client keeps working meanwhile.
-func (c *Client) Close() error {
-	c.drainSchedules()
-
-	c.mu.Lock()
-	c.beginClose(ErrClosed)
-	c.mu.Unlock()
-
-	began, end := time.Now(), func() { c.endClose(ErrClosed) }
-	timer := time.AfterFunc(c.timeout, end)
-	c.pending.Wait()
-	isInTime := timer.Stop()
-	// If releases have used up the timeout, there is time for one more round of retries.
-	grace := max(c.transport.stalls.begin(c.timeout).remaining(c.timeout), patienceMax)
-	timer.Reset(min(c.shutdownTimeout(), c.timeout-time.Since(began), grace))
-	c.cleanups.Wait()
-	timer.Stop()
-	end()
-	c.transport.router.close()
-	hasAbandoned := c.hasAbandoned.Swap(false)
-	if hasAbandoned || !isInTime {
-		waited := time.Since(began).Round(time.Millisecond)
-		return fmt.Errorf("holdfast: some locks or requests were not released within %v, and are left to expire", waited)
-	}
-	return nil
-}
-
-// shutdownTimeout limits each step of a shutdown that waits only for the cluster.
-// A process that is told to stop during an outage then exits before it is killed.
-func (c *Client) shutdownTimeout() time.Duration { return c.timeout / 3 }
-
-// noteAbandoned makes Close fail if it is the reason why a cleanup has ended.
-func (c *Client) noteAbandoned() {
-	if c.running.Err() != nil {
-		c.hasAbandoned.Store(true)
-	}
-}
-
-// addPending makes Close wait for a call of c.pending.Done.
-func (c *Client) addPending() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.open.Err() != nil {
-		return ErrClosed
-	}
-	c.pending.Add(1)
-	return nil
-}
-
-// untilClosed returns a context that Close also cancels. The caller must cancel it.
-func (c *Client) untilClosed(parent context.Context) (context.Context, context.CancelCauseFunc) {
-	ctx, cancel := context.WithCancelCause(parent)
-	if c.open.Err() != nil {
-		cancel(ErrClosed)
-	}
-	stop := context.AfterFunc(c.open, func() { cancel(ErrClosed) })
-	return ctx, func(cause error) {
-		cancel(cause) // This comes first, because stop needs a mutex that all locks share.
-		stop()
-	}
 }
 
 // callWithin makes a call that fails with ErrUnavailable after the timeout.

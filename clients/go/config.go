@@ -52,8 +52,8 @@ type Config struct {
 	// the host name and the process ID.
 	Owner string
 	// Timeout limits how long a call is retried during an outage, and how long
-	// [Client.Close] waits. It does not limit the wait for a lock. The default
-	// is 15 seconds.
+	// [Client.Close] waits for releases. It limits neither the wait for a lock
+	// nor the wait for work. The default is 15 seconds.
 	Timeout time.Duration
 	// IgnoreMembers restricts the client to Endpoints. By default, a client
 	// that has reached a member directly also uses the other members, and

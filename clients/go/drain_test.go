@@ -68,7 +68,8 @@ func TestDrainLetsTheRunFinishAndStartsNoOther(t *testing.T) {
 		wantEqual(t, "has ended", len(s.ended), 1)
 		wantErr(t, <-s.ended, s.cause)
 		wantEqual(t, "outcome", last(s.received("release")).Outcome, "done")
-		wantEqual(t, "warns", strings.Contains(string(s.state().log), "WARN"), false)
+		wantEqual(t, "is interrupted", strings.Contains(string(s.state().log), "interrupted"), false)
+		wantText(t, string(s.state().log), "waiting up to "+drainTime.String()+" (Drain) for run "+firstRun+" of job job")
 		s.wantStarts(1)
 		s.wantErrs()
 	})
@@ -148,18 +149,19 @@ func TestClientKeepsWorkingWhileCloseDrains(t *testing.T) {
 	})
 }
 
-func TestScheduleWarnsIfWorkThatReturnedNilIsRepeated(t *testing.T) {
+func TestDrainOfZeroStopsTheWorkAtOnce(t *testing.T) {
 	for name, test := range map[string]struct {
-		marksDone, warns bool
-		result           error
+		marksDone bool
+		outcome   string
+		result    error
 	}{
-		"nil":                {warns: true},
-		"nil after MarkDone": {marksDone: true},
-		"the stop signal":    {result: context.Canceled},
+		"nil":                {outcome: "interrupted"},
+		"nil after MarkDone": {marksDone: true, outcome: "done"},
+		"the stop signal":    {result: context.Canceled, outcome: "interrupted"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulateWorker(t, func(t *testing.T, w *scriptedWorker) {
-				ended := w.schedule(w.client(Config{}, "a"))
+				ended := w.schedule(w.client(Config{}, "a"), Drain(0))
 				call := w.startRun()
 				w.stop()
 				wantErr(t, call.ctx.Err(), context.Canceled)
@@ -168,10 +170,37 @@ func TestScheduleWarnsIfWorkThatReturnedNilIsRepeated(t *testing.T) {
 				}
 				call.results <- test.result
 				wantErr(t, <-ended, context.Canceled)
-				log := string(w.state().log)
-				wantEqual(t, "names both remedies", strings.Contains(log, "Drain") && strings.Contains(log, "MarkDone"), test.warns)
+				wantEqual(t, "outcome", last(w.received("release")).Outcome, test.outcome)
+				wantEqual(t, "log", string(w.state().log), "")
 				w.wantErrs()
 			})
 		})
 	}
+}
+
+func TestDrainHasNoLimitByDefault(t *testing.T) {
+	simulateWorker(t, func(t *testing.T, w *scriptedWorker) {
+		ended := w.schedule(w.client(Config{}, "a"))
+		call := w.startRun()
+		w.stop()
+		advance(time.Millisecond)
+		wantText(t, string(w.state().log), "waiting for run "+firstRun+" of job job to finish before stopping. Set Drain")
+		advance(time.Hour)
+		wantErr(t, call.ctx.Err(), nil)
+		call.results <- nil
+		wantErr(t, <-ended, context.Canceled)
+		wantEqual(t, "outcome", last(w.received("release")).Outcome, "done")
+	})
+}
+
+func TestRunDoesNotOutlastTheLockAroundItsSchedule(t *testing.T) {
+	simulateWorker(t, func(t *testing.T, w *scriptedWorker) {
+		c := w.client(Config{}, "a")
+		leadership, lose := Stub{}.Lock(w.ctx)
+		inBackground(func() error { return c.Schedule(leadership.Context(), "job", "@daily", w.work) })
+		call := w.startRun()
+		lose()
+		advance(time.Millisecond)
+		wantErr(t, context.Cause(call.ctx), ErrLost)
+	})
 }

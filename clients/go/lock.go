@@ -32,6 +32,7 @@ type Lock struct {
 
 	ctx          context.Context // the work's, without the clock check
 	stopWork     context.CancelCauseFunc
+	renewing     context.Context // ends when the lock is lost, or its work has ended
 	stopRenewals context.CancelFunc
 	onLoss       func(error)   // may be nil, and may be called more than once
 	finished     chan struct{} // closed when the work has ended
@@ -55,16 +56,15 @@ type lockState struct {
 // hold starts to renew a grant. The lock's context is a child of parent.
 func (c *Client) hold(parent context.Context, g *grant, onLoss func(error)) *Lock {
 	l := &Lock{client: c, grant: g, onLoss: onLoss, finished: make(chan struct{}), settled: make(chan struct{})}
-	l.ctx, l.stopWork = c.untilClosed(parent)
-	renewals, stopRenewals := context.WithCancel(c.running)
-	l.stopRenewals = stopRenewals
+	l.ctx, l.stopWork = c.open.limit(parent)
+	l.renewing, l.stopRenewals = context.WithCancel(c.running)
 	c.held.Add(1)
 	l.state.Store(new(lockState))
 	l.startWatching()
 	go func() {
 		defer c.pending.Done()
 		defer c.held.Add(-1)
-		l.keepAlive(renewals)
+		l.keepAlive(l.renewing)
 		l.stopWatching()
 		l.settle()
 	}()
@@ -329,6 +329,9 @@ func (l *Lock) settle() {
 	c := l.client
 	l.releaseErr = l.release()
 	if l.releaseErr != nil {
+		c.noteAbandoned()
+	}
+	if l.releaseErr != nil && c.running.Err() == nil { // Close reports the locks that it leaves.
 		c.log.Warn("holdfast: a lock was lost or not released", "lock", l.grant.name, "error", l.releaseErr)
 	}
 	close(l.settled)

@@ -235,15 +235,6 @@ func TestFirstCheckAfterASuspensionReportsTheLoss(t *testing.T) {
 	})
 }
 
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
 func TestLateRenewalDoesNotReviveTheLock(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		lock := acquire(t, f.client(Config{}, "a"))
@@ -445,43 +436,6 @@ func TestOutcomeOfARunGetsTheWholeTimeout(t *testing.T) {
 			return nil
 		})
 		wantErr(t, err, nil)
-	})
-}
-
-func TestCloseWaitsForTheWork(t *testing.T) {
-	simulate(t, func(t *testing.T, f *fakeCluster) {
-		c := f.client(Config{}, "a")
-		lock := acquire(t, c, TTL(time.Second))
-		waiter := inBackground(func() error { return c.WithLock(t.Context(), "lock", succeed) })
-		closed := inBackground(c.Close)
-		wantErr(t, <-waiter, ErrClosed)
-		time.Sleep(10 * time.Second)
-		wantErr(t, lock.Err(), ErrClosed)
-		wantEqual(t, "held", f.isHeld(), true)
-		wantEqual(t, "closed", len(closed), 0)
-		wantErr(t, lock.Release(), nil)
-		wantErr(t, <-closed, nil)
-		wantEqual(t, "held", f.isHeld(), false)
-		wantEqual(t, "withdrawals", len(f.received("withdraw")), 1)
-
-		_, err := c.Acquire(t.Context(), "lock")
-		wantErr(t, err, ErrClosed)
-		_, err = c.Inspect(t.Context(), "lock")
-		wantErr(t, err, ErrClosed)
-	})
-}
-
-func TestCloseLeavesTheLockOfStuckWorkToExpire(t *testing.T) {
-	simulate(t, func(t *testing.T, f *fakeCluster) {
-		c := f.client(Config{}, "a")
-		lock := acquire(t, c)
-		began := time.Now()
-		wantEqual(t, "Close fails", c.Close() != nil, true)
-		wantEqual(t, "wait", time.Since(began), 15*time.Second)
-		wantErr(t, lock.Release(), ErrLost)
-		wantEqual(t, "held", f.isHeld(), true)
-		time.Sleep(30 * time.Second)
-		wantEqual(t, "held after the TTL", f.isHeld(), false)
 	})
 }
 

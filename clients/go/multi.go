@@ -25,6 +25,9 @@ func (c *Client) AcquireAll(ctx context.Context, names []string, opts ...Option)
 	if err != nil {
 		return nil, err
 	}
+	for _, grant := range grants {
+		grant.isByHand = true
+	}
 	return c.holdAll(context.WithoutCancel(ctx), grants), nil
 }
 
@@ -64,7 +67,7 @@ func (c *Client) acquireAll(ctx context.Context, names []string, opts []Option) 
 
 func (c *Client) holdAll(parent context.Context, grants []*grant) *MultiLock {
 	m := new(MultiLock)
-	m.ctx, m.stopWork = c.untilClosed(parent)
+	m.ctx, m.stopWork = c.open.limit(parent)
 	for _, g := range grants {
 		m.locks = append(m.locks, c.hold(parent, g, m.stopWork))
 	}
@@ -106,6 +109,7 @@ func (m *MultiLock) check() {
 
 // run runs the work, and releases the locks however the work ends.
 func (m *MultiLock) run(work func(context.Context, *MultiLock) error) (r result) {
+	defer m.locks[0].client.work.add(m.locks...)()
 	defer func() {
 		m.check()
 		r.stop = stopSignalOf(m.ctx)

@@ -40,7 +40,7 @@ type Holder struct {
 func (c *Client) Inspect(ctx context.Context, name string) (LockInfo, error) {
 	reading, stop := context.WithTimeoutCause(ctx, c.timeout, ErrUnavailable)
 	defer stop()
-	reading, cancel := c.untilClosed(reading)
+	reading, cancel := c.open.limit(reading)
 	defer cancel(nil)
 	info, err := c.inspect(reading, name)
 	return info, withContextErr(ctx, err)
@@ -70,7 +70,7 @@ func (c *Client) inspect(ctx context.Context, name string) (LockInfo, error) {
 // closed or a node rejects the read.
 func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[*Holder, error] {
 	return func(yield func(*Holder, error) bool) {
-		observing, cancel := c.untilClosed(ctx)
+		observing, cancel := c.open.limit(ctx)
 		defer cancel(nil)
 		// Events only say when to read the lock again, so a broken stream has no state to resume.
 		previous := Holder{Token: -1}

@@ -35,7 +35,7 @@ type options struct {
 	retryDenied bool
 
 	schedule      nextRunBody
-	drain         time.Duration
+	drain         *time.Duration // nil has no limit
 	maxPartitions int
 	healthyAfter  time.Duration
 }

@@ -25,7 +25,7 @@ func (w *scriptedWorker) offer(run string, wait time.Duration, missed ...object)
 func TestScheduleExecutesTheRunThatTheNodeNames(t *testing.T) {
 	simulateWorker(t, func(t *testing.T, w *scriptedWorker) {
 		w.offer(firstRun, time.Minute)
-		ended := w.schedule(w.client(Config{}, "a"), TimeZone("Europe/Berlin"), CatchUp(0), Jitter(time.Second), StartDeadline(time.Minute))
+		ended := w.schedule(w.client(Config{}, "a"), TimeZone("Europe/Berlin"), CatchUp(0), Jitter(time.Second), StartDeadline(time.Minute), Drain(0))
 		wantEqual(t, "body", string(w.received("next")[0].body),
 			`{"cron":"30 2 * * *","timeZone":"Europe/Berlin","catchUpMs":0,"jitterMs":1000,"startDeadlineMs":60000,"now":946684800000}`)
 		advance(time.Minute)
@@ -143,7 +143,7 @@ func TestSupersededRunNeverStarts(t *testing.T) {
 func TestShutdownThatUsesTheOnlyAttemptIsReported(t *testing.T) {
 	simulateWorker(t, func(t *testing.T, w *scriptedWorker) {
 		w.offer(firstRun, time.Minute)
-		ended := w.schedule(w.client(Config{}, "a"), MaxAttempts(1))
+		ended := w.schedule(w.client(Config{}, "a"), MaxAttempts(1), Drain(0))
 		w.stop()
 		w.starts.all()[0].results <- nil
 		wantErr(t, <-ended, context.Canceled)

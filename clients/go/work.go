@@ -15,10 +15,10 @@ import (
 //
 // Pass the context only to calls that are safe to abandon. A canceled call whose
 // effect has already happened, such as a payment, loses its result. Give such a
-// call [context.WithoutCancel] with a timeout below [Config.Timeout].
+// call [context.WithoutCancel] with a timeout of its own.
 //
 // The lock is renewed until the work returns, even if the caller's context has
-// ended. It is then released, also after a panic.
+// ended or the client is closing. It is then released, also after a panic.
 type Work func(ctx context.Context, lock *Lock) error
 
 // WithLock waits for the lock as [Client.Acquire] does, runs the work, and
@@ -89,14 +89,15 @@ func (c *Client) Lead(ctx context.Context, name string, work Work, opts ...Optio
 	if o.onError == nil {
 		o.onError = func(err error) { c.log.Error("holdfast: a leader or candidate failed", "lock", name, "error", err) }
 	}
-	campaign, cancel := c.untilClosed(ctx)
+	campaign, cancel := c.serving.limit(ctx)
 	defer cancel(nil)
 
 	for failures := 0; ; {
-		grant, err := c.acquire(ctx, name, o)
-		if err == nil {
+		grant, err := c.acquire(campaign, name, o)
+		switch {
+		case err == nil:
 			electedAt := c.now()
-			r := c.hold(ctx, grant, nil).run(work)
+			r := c.hold(campaign, grant, nil).run(work)
 			if r.loss == nil && r.stop.err == nil && r.workErr == nil {
 				return nil
 			}
@@ -107,7 +108,9 @@ func (c *Client) Lead(ctx context.Context, name string, work Work, opts ...Optio
 			if c.now().Sub(electedAt) > time.Minute {
 				failures = 0
 			}
-		} else if ctx.Err() != nil || !o.campaignsAfter(err) {
+		case ctx.Err() == nil && campaign.Err() != nil:
+			return ErrClosed
+		case ctx.Err() != nil || !o.campaignsAfter(err):
 			return err
 		}
 		o.onError(err)
@@ -125,6 +128,7 @@ var errPanicked = errors.New("the work panicked")
 
 // run runs the work, and releases the lock however the work ends.
 func (l *Lock) run(work Work) (r result) {
+	defer l.client.work.add(l)()
 	r.workErr = errPanicked
 	defer func() {
 		r.releaseErr = l.finish(r.workErr)
@@ -154,10 +158,8 @@ func (l *Lock) proclaim(ctx context.Context, value any) error {
 	if loss := l.currentLoss(); loss != nil {
 		return loss
 	}
-	select {
-	case <-l.finished:
+	if isClosed(l.finished) {
 		return ErrReleased
-	default:
 	}
 	if l.stub != nil {
 		if l.stub.OnProclaim != nil {

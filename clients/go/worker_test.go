@@ -266,15 +266,15 @@ func TestWorkersRejectInvalidArguments(t *testing.T) {
 	})
 }
 
-func TestCloseThatGivesUpReleasesNoRunningWork(t *testing.T) {
+func TestCloseWithinThatGivesUpReleasesNoRunningWork(t *testing.T) {
 	forBothWorkers(t, func(t *testing.T, w *scriptedWorker, _ string, start func(*Client, ...Option) <-chan error) {
 		w.offer(firstRun, time.Minute)
 		w.assign(granted(7, "run"))
 		c := w.client(Config{}, "a")
 		start(c)
 		w.wantStarts(1)
-		wantText(t, c.Close().Error(), "left to expire")
-		wantText(t, string(w.state().log), "left to expire")
+		wantText(t, c.CloseWithin(time.Minute).Error(), "to expire, because the work was still running")
+		wantText(t, string(w.state().log), "to expire, because the work was still running")
 
 		advance(time.Second)
 		requests := w.state().requests

@@ -36,7 +36,7 @@ func (r *replica) serve(ctx context.Context) {
 
 	var workers sync.WaitGroup
 	workers.Go(func() { check(client.Partitions(ctx, "orders", holdfast.Count(partitions), r.consume)) })
-	workers.Go(func() { check(client.Schedule(ctx, "report", "*/2 * * * * *", r.report, holdfast.Drain(time.Minute))) })
+	workers.Go(func() { check(client.Schedule(ctx, "report", "*/2 * * * * *", r.report)) })
 	workers.Wait()
 }
 

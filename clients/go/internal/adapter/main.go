@@ -26,6 +26,7 @@ type command struct {
 	Limit, Count                                                               int
 	MaxPartitions, MaxAttempts                                                 *int
 	RetryMs, HealthyAfterMs, LockDelayMs, CatchUpMs, JitterMs, StartDeadlineMs *int
+	DrainMs                                                                    *int
 }
 
 type fields map[string]any
@@ -35,7 +36,7 @@ var errWorkFailed = errors.New("the work failed")
 func main() {
 	write(fields{
 		"recipes":  []string{"acquire", "withLock", "once", "lead"},
-		"features": []string{"endpoints", "keyFile", "schedule", "partitions", "environment"},
+		"features": []string{"endpoints", "keyFile", "schedule", "partitions", "environment", "closeInside"},
 	})
 	clients, cells := map[string]*holdfast.Client{}, map[string]*cell{}
 	for input := json.NewDecoder(os.Stdin); ; {
@@ -62,7 +63,7 @@ func main() {
 			clients[cmd.Endpoint] = client
 		}
 		ctx, stop := context.WithCancel(context.Background())
-		c := &cell{name: cmd.Cell, client: clients[cmd.Endpoint], isWorker: cmd.Recipe == "schedule" || cmd.Recipe == "partitions", stop: stop, results: make(chan error, 1)}
+		c := &cell{name: cmd.Cell, client: clients[cmd.Endpoint], isWorker: cmd.Recipe == "schedule" || cmd.Recipe == "partitions", stop: stop, results: make(chan error, 1), closings: make(chan command, 1)}
 		c.usesEnvironment = cmd.Environment
 		cells[cmd.Cell] = c
 		go func() { c.report("settled", describe(c.run(ctx, cmd))) }()
@@ -75,8 +76,9 @@ type cell struct {
 	client   *holdfast.Client
 	stop     context.CancelFunc
 	lock     atomic.Pointer[holdfast.Lock]
-	results  chan error // what the work returns
-	works    sync.Map   // by token, a *cell for each running work of a schedule or of partitions
+	results  chan error   // what the work returns
+	closings chan command // makes the work close the client
+	works    sync.Map     // by token, a *cell for each running work of a schedule or of partitions
 
 	usesEnvironment bool
 }
@@ -97,13 +99,23 @@ func (c *cell) obey(cmd command) {
 	case "stop":
 		c.stop()
 	case "close":
-		go func() {
-			if err := c.client.Close(); err != nil {
-				log.Print(err)
-			}
-			c.report("closed", fields{})
-		}()
+		go c.close(cmd)
+	case "closeInside":
+		c.closings <- cmd
 	}
+}
+
+func (c *cell) close(cmd command) {
+	var err error
+	if cmd.TimeoutMs > 0 {
+		err = c.client.CloseWithin(time.Duration(cmd.TimeoutMs) * time.Millisecond)
+	} else {
+		err = c.client.Close()
+	}
+	if err != nil {
+		log.Print(err)
+	}
+	c.report("closed", fields{})
 }
 
 func (c *cell) run(ctx context.Context, start command) error {
@@ -164,6 +176,7 @@ func (c *cell) runWorker(ctx context.Context, start command, opts []holdfast.Opt
 	for ms, option := range map[*int]func(time.Duration) holdfast.Option{
 		start.RetryMs: holdfast.RetryDelay, start.HealthyAfterMs: holdfast.HealthyAfter, start.LockDelayMs: holdfast.LockDelay,
 		start.CatchUpMs: holdfast.CatchUp, start.JitterMs: holdfast.Jitter, start.StartDeadlineMs: holdfast.StartDeadline,
+		start.DrainMs: holdfast.Drain,
 	} {
 		if ms != nil {
 			opts = append(opts, option(time.Duration(*ms)*time.Millisecond))
@@ -179,7 +192,7 @@ func (c *cell) runWorker(ctx context.Context, start command, opts []holdfast.Opt
 		opts = append(opts, holdfast.TimeZone(start.TimeZone))
 	}
 	work := func(ctx context.Context, lock *holdfast.Lock) error {
-		own := &cell{name: c.name, isWorker: true, results: make(chan error, 1)}
+		own := &cell{name: c.name, client: c.client, isWorker: true, results: make(chan error, 1), closings: make(chan command, 1)}
 		c.works.Store(lock.Token(), own)
 		defer c.works.Delete(lock.Token())
 		return own.work(ctx, lock)
@@ -200,17 +213,25 @@ func (c *cell) work(ctx context.Context, lock *holdfast.Lock) error {
 		"token": lock.Token(), "partition": lock.Partition(),
 		"run": lock.Run(), "attempt": lock.Attempt(), "plannedAt": lock.PlannedAt().UnixMilli(),
 	})
-	select {
-	case err := <-c.results:
-		return err
-	case <-ctx.Done():
+	for stop := ctx.Done(); ; {
+		select {
+		case err := <-c.results:
+			return err
+		case cmd := <-c.closings:
+			c.close(cmd)
+		case <-stop:
+			c.reportStop(lock, context.Cause(ctx))
+			stop = nil
+		}
 	}
-	stopped := fields{"token": lock.Token(), "code": codeOf(context.Cause(ctx)), "endedBy": nil}
-	if loss := new(holdfast.LostError); errors.As(context.Cause(ctx), &loss) && loss.EndedBy != "" {
+}
+
+func (c *cell) reportStop(lock *holdfast.Lock, cause error) {
+	stopped := fields{"token": lock.Token(), "code": codeOf(cause), "endedBy": nil}
+	if loss := new(holdfast.LostError); errors.As(cause, &loss) && loss.EndedBy != "" {
 		stopped["endedBy"] = loss.EndedBy
 	}
 	c.report("stopped", stopped)
-	return <-c.results
 }
 
 func (c *cell) report(report string, f fields) {

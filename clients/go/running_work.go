@@ -1,0 +1,74 @@
+package holdfast
+
+import (
+	"context"
+	"runtime"
+	"strings"
+	"sync"
+)
+
+// runningWork has the calls of a client's work that have not returned.
+type runningWork struct {
+	calls sync.Map // has each *runningCall as a key
+}
+
+type runningCall struct {
+	goroutine goroutineID
+	locks     []*Lock
+}
+
+// add records that this goroutine runs work under the locks, until it calls remove.
+func (w *runningWork) add(locks ...*Lock) (remove func()) {
+	call := &runningCall{currentGoroutine(), locks}
+	w.calls.Store(call, nil)
+	return func() { w.calls.Delete(call) }
+}
+
+// locks returns the locks that are still renewed for their work.
+func (w *runningWork) locks() (held []*Lock) {
+	for call := range w.calls.Range {
+		for _, lock := range call.(*runningCall).locks {
+			if lock.renewing.Err() == nil {
+				held = append(held, lock)
+			}
+		}
+	}
+	return held
+}
+
+// await waits until the current work has returned or has lost its locks, or until ctx ends.
+func (w *runningWork) await(ctx context.Context) {
+	for _, lock := range w.locks() {
+		select {
+		case <-lock.renewing.Done():
+		case <-ctx.Done():
+		}
+	}
+}
+
+// includesCaller reports whether this goroutine is running work.
+func (w *runningWork) includesCaller() bool { return len(w.locksOfCaller()) > 0 }
+
+// locksOfCaller returns the locks under which this goroutine is running work.
+func (w *runningWork) locksOfCaller() (locks []*Lock) {
+	caller := currentGoroutine()
+	for key := range w.calls.Range {
+		if call := key.(*runningCall); call.goroutine == caller {
+			locks = append(locks, call.locks...)
+		}
+	}
+	return locks
+}
+
+// A goroutineID tells a call from within work apart from any other. Close and Release
+// have no context that could say so.
+type goroutineID string
+
+// currentGoroutine reads the first line of a stack trace, "goroutine 7 [running]:",
+// which is the only place where the runtime shows the ID. That takes a few microseconds.
+func currentGoroutine() goroutineID {
+	var trace [32]byte
+	length := runtime.Stack(trace[:], false)
+	id, _, _ := strings.Cut(strings.TrimPrefix(string(trace[:length]), "goroutine "), " ")
+	return goroutineID(id)
+}
