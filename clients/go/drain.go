@@ -25,10 +25,15 @@ func Drain(d time.Duration) Option {
 // the reason why it has stopped.
 func (s *scheduler) serve(ctx context.Context) error {
 	c := s.client
+	requesting, stopRequests := context.WithCancelCause(ctx)
+	defer stopRequests(nil)
+	if err := c.schedules.add(requesting, s.name); err != nil {
+		return err
+	}
+	defer c.schedules.remove(requesting, s.name)
 	if err := c.addDrain(); err != nil {
 		return err
 	}
-	requesting, stopRequests := context.WithCancelCause(ctx)
 	parent := context.WithoutCancel(requesting)
 	if s.drain != nil && *s.drain == 0 {
 		parent = requesting

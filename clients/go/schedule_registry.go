@@ -2,41 +2,40 @@ package holdfast
 
 import (
 	"context"
-	"slices"
+	"fmt"
 	"sync"
 )
 
-// A scheduleRegistry detects that a client has several live schedules of one job.
-// A schedule is live until its context ends, so one that drains does not count.
+// A scheduleRegistry allows a client one live schedule of each job, because two would
+// take each other's runs. A schedule is live until its context ends, so its replacement
+// can start while it drains.
 type scheduleRegistry struct {
 	mu       sync.Mutex
-	contexts map[string][]context.Context // by job
-	warned   map[string]bool              // by job
+	contexts map[string]context.Context // by job, that of the latest schedule
 }
 
-// add registers a schedule by its own context. It reports whether this is the first
-// time that the job has several live schedules.
-func (r *scheduleRegistry) add(ctx context.Context, job string) (mustWarn bool) {
+// add registers a schedule by its own context.
+func (r *scheduleRegistry) add(ctx context.Context, job string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if ctx.Err() != nil {
+		return nil
+	}
+	if other := r.contexts[job]; other != nil && other.Err() == nil {
+		return fmt.Errorf("holdfast: this client already has a schedule of job %s. "+
+			"Give each task its own job name, or stop the other schedule first", job)
+	}
 	if r.contexts == nil {
-		r.contexts, r.warned = map[string][]context.Context{}, map[string]bool{}
+		r.contexts = map[string]context.Context{}
 	}
-	mustWarn = !r.warned[job] && isLive(ctx) && slices.ContainsFunc(r.contexts[job], isLive)
-	if mustWarn {
-		r.warned[job] = true
-	}
-	r.contexts[job] = append(r.contexts[job], ctx)
-	return mustWarn
+	r.contexts[job] = ctx
+	return nil
 }
 
 func (r *scheduleRegistry) remove(ctx context.Context, job string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.contexts[job] = slices.DeleteFunc(r.contexts[job], func(other context.Context) bool { return other == ctx })
-	if len(r.contexts[job]) == 0 {
+	if r.contexts[job] == ctx {
 		delete(r.contexts, job)
 	}
 }
-
-func isLive(ctx context.Context) bool { return ctx.Err() == nil }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 )
@@ -55,22 +54,28 @@ func TestScheduleExecutesTheRunThatTheNodeNames(t *testing.T) {
 	})
 }
 
-func TestClientWarnsOnceOfSeveralLiveSchedulesOfAJob(t *testing.T) {
+func TestSecondLiveScheduleOfAJobIsRejected(t *testing.T) {
 	simulateWorker(t, func(t *testing.T, w *scriptedWorker) {
-		w.offer("", 0)
-		warnings := func() int { return strings.Count(string(w.state().log), "give each task its own job name") }
 		c := w.client(Config{}, "a")
-		replaced, stop := context.WithCancel(w.ctx)
-		inBackground(func() error { return c.Schedule(replaced, "job", "@daily", w.work) })
-		inBackground(func() error { return c.Schedule(w.ctx, "another job", "@daily", w.work) })
-		w.schedule(w.client(Config{}, "a"))
+		first, stop := context.WithCancel(w.ctx)
+		replaced := inBackground(func() error { return c.Schedule(first, "job", "@daily", w.work) })
+		wantEqual(t, "a second schedule has ended", len(w.schedule(c)), 1)
+		wantText(t, string(w.state().log), "already has a schedule of job job")
+		draining := w.startRun()
+		w.offer("", 0)
+
 		stop()
-		w.schedule(c)
-		wantEqual(t, "warnings of other clients, other jobs and stopped schedules", warnings(), 0)
-		w.schedule(c)
-		w.schedule(c)
-		wantEqual(t, "warnings", warnings(), 1)
-		w.wantErrs()
+		accepted := []<-chan error{
+			w.schedule(c),
+			w.schedule(w.client(Config{}, "a")),
+			inBackground(func() error { return c.Schedule(w.ctx, "another job", "@daily", w.work) }),
+		}
+		draining.results <- nil
+		wantErr(t, <-replaced, context.Canceled)
+		for _, ended := range accepted {
+			wantEqual(t, "has ended", len(ended), 0)
+		}
+		wantText(t, (<-w.schedule(c)).Error(), "Give each task its own job name")
 	})
 }
 

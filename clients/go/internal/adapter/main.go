@@ -10,6 +10,7 @@ import (
 	"log"
 	"os"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -272,6 +273,8 @@ func codeOf(err error) any {
 		return "run_missed"
 	case errors.As(err, &apiErr):
 		return apiErr.Code
+	case strings.Contains(err.Error(), "already has a schedule"):
+		return "invalid_option"
 	}
 	return err.Error()
 }
