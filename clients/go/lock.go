@@ -45,8 +45,17 @@ type Lock struct {
 	stop    stopSignal // what the work had been told when it ended
 	outcome outcome    // what the release reports
 
-	hasStoppedItself bool // whether the work of a run has ended its context with Release
+	releasedBy releaser // of a run, if its Release has ended the context
 }
+
+// A releaser says which goroutine has called Release for a run.
+type releaser int
+
+const (
+	notReleased releaser = iota
+	releasedByWork
+	releasedByOther
+)
 
 type lockState struct {
 	loss       *LostError
@@ -123,8 +132,9 @@ func (l *Lock) Err() error {
 // the same result.
 //
 // Within [Client.Once] and [Client.Schedule], Release only ends the lock's context, and
-// does not complete the run: if the work then returns an error, the run is repeated.
-// Call [Lock.MarkDone] to prevent that. The lock is released when the work has returned.
+// does not complete the run. The attempt has failed if the work then returns an error, or
+// if another goroutine has stopped the work in this way. Call [Lock.MarkDone] to prevent
+// that. The lock is released when the work has returned.
 // Within [Client.Partitions], Release only returns an error.
 //
 // Release takes no context, because the caller's has often ended by then.
@@ -141,7 +151,12 @@ func (l *Lock) Release() error {
 		return loss
 	}
 	// The cause cannot tell, because the release of an enclosing lock has the same one.
-	l.hasStoppedItself = l.hasStoppedItself || l.ctx.Err() == nil
+	if l.ctx.Err() == nil {
+		l.releasedBy = releasedByOther
+		if l.stub != nil || slices.Contains(l.client.work.locksOfCaller(), l) {
+			l.releasedBy = releasedByWork
+		}
+	}
 	l.stopWork(ErrReleased)
 	return nil
 }
@@ -241,7 +256,7 @@ func (l *Lock) finish(workErr error) error {
 		if loss != nil {
 			l.announce(loss) // It may have been found since the check.
 		}
-		if !l.hasStoppedItself {
+		if l.releasedBy != releasedByWork {
 			l.stop = stopSignalOf(l.ctx)
 		}
 		if l.grant.run != "" {
@@ -278,6 +293,8 @@ func (l *Lock) outcomeLocked(workErr error, loss *LostError) outcome {
 		return outcomeOf(loss, false)
 	case l.isDone:
 		return outcomeOf(nil, false)
+	case l.releasedBy == releasedByOther:
+		return outcomeOf(ErrReleased, false)
 	}
 	return outcomeOf(cmp.Or(l.stop.cause, workErr), errors.Is(l.stop.err, context.Canceled))
 }

@@ -47,6 +47,8 @@ func TestOutcomeOfARunIsDecidedWhenTheWorkReturns(t *testing.T) {
 	}{
 		{"release and failure", "failed", func(l *Lock, _ func()) error { return errors.Join(l.Release(), errWork) }, errWork},
 		{"release and success", "done", func(l *Lock, _ func()) error { defer func() { <-l.Context().Done() }(); return l.Release() }, nil},
+		{"release by another goroutine", "failed", func(l *Lock, _ func()) error { return <-inBackground(l.Release) }, ErrReleased},
+		{"done before such a release", "done", func(l *Lock, _ func()) error { l.MarkDone(); return <-inBackground(l.Release) }, nil},
 		{"done before a shutdown", "done", func(l *Lock, cancel func()) error { l.MarkDone(); cancel(); return nil }, nil},
 	}
 	for _, test := range tests {
