@@ -1,5 +1,6 @@
 package holdfast;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import holdfast.internal.Settings;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -75,23 +76,42 @@ public interface HoldfastClient extends AutoCloseable {
   PartitionGroup partitionGroup(String name, Collection<String> partitions);
 
   /**
-   * Closes the client, regardless of interrupts.
+   * Closes the client, regardless of interrupts. It never hands over a lock under running work.
    *
    * <ol>
-   *   <li>Jobs with a {@linkplain ScheduledJob#withDrain drain time} finish their runs, while the
-   *       rest of the client keeps working.
-   *   <li>All waits fail with the code {@code closed}, and all work is told to stop.
-   *   <li>The client waits, for at most its {@linkplain Builder#timeout timeout}, until the work
-   *       has returned, each {@link HeldLock} is closed, and the locks are released. It leaves any
-   *       others to expire, with a warning.
+   *   <li>Leaders and partitions are told to stop, and schedulers start no new run.
+   *   <li>Scheduled runs in progress finish, within any {@linkplain ScheduledJob#withDrain drain
+   *       time}. The rest of the client keeps working meanwhile, because they may need it.
+   *   <li>All waits fail with the code {@code closed}, and all other work is told to stop.
+   *   <li>The client waits without a limit until the work has returned, and renews its locks
+   *       meanwhile. It does not wait for work that has lost its lock, or has called {@link
+   *       System#exit}.
+   *   <li>The client waits, for at most its {@linkplain Builder#timeout timeout}, until each {@link
+   *       HeldLock} is closed, and the locks are released. It leaves any others to expire, with a
+   *       warning.
    *   <li>The client ends its threads and connections.
    * </ol>
    *
-   * <p>In the client's own work or callbacks, this method returns at once, and the steps run in the
-   * background.
+   * <p>In the thread of the client's own work or callbacks, this method returns at once, and the
+   * steps run in the background.
    */
   @Override
   void close();
+
+  /**
+   * Like {@link #close}, but limits its waits. The limit is the drain time of the jobs that have
+   * none, and then limits the wait for work and releases. It also applies to a close in progress.
+   *
+   * <p>The lock of work that still runs is then no longer renewed, so another holder can get it
+   * while that work continues. End the process afterwards.
+   *
+   * @return true if the client is closed, and has released all its locks
+   */
+  @CanIgnoreReturnValue
+  default boolean closeWithin(Duration limit) {
+    close();
+    return true;
+  }
 
   /**
    * The settings of a client. Files may be replaced at any time. While one is missing or invalid,
@@ -156,8 +176,8 @@ public interface HoldfastClient extends AutoCloseable {
     Builder owner(String owner);
 
     /**
-     * Limits how long a call is retried during an outage, and how long closing waits. It does not
-     * limit the wait for a lock. The default is 15 seconds.
+     * Limits how long a call is retried during an outage, and how long closing waits for releases.
+     * It limits neither the wait for a lock nor the wait for work. The default is 15 seconds.
      */
     Builder timeout(Duration timeout);
 

@@ -67,8 +67,11 @@ public interface ScheduledJob {
   ScheduledJob withStartDeadline(Duration deadline);
 
   /**
-   * Lets the current run continue for this long after the worker or the client is told to stop. By
-   * default, the work is interrupted at once, and another client repeats its run.
+   * Limits how long the current run may continue after the worker or the client is told to stop.
+   * The work is then interrupted, and another client repeats its run. Zero interrupts it at once.
+   *
+   * <p>By default, there is no limit. Set one below the grace period of your supervisor if a run
+   * can outlast that, because a run that is killed uses up an attempt.
    */
   ScheduledJob withDrain(Duration drain);
 

@@ -17,8 +17,8 @@ public interface Worker extends AutoCloseable {
   boolean isRunning();
 
   /**
-   * Starts no more work, and interrupts the current work after any drain time. This method does not
-   * wait.
+   * Starts no more work, and interrupts a leader or the partitions. A scheduled run finishes,
+   * within any {@linkplain ScheduledJob#withDrain drain time}. This method does not wait.
    */
   void stop();
 
@@ -36,12 +36,9 @@ public interface Worker extends AutoCloseable {
   CompletionStage<Void> termination();
 
   /**
-   * Stops the worker, and waits regardless of interrupts, for at most the drain time of a run in
-   * progress plus the client's timeout. In the worker's own work or error handler, it does not
-   * wait.
-   *
-   * <p>Work that still runs after that time keeps its lock, until it returns or the client closes.
-   * To wait without a limit, call {@link #stop} and {@link #await}.
+   * Stops the worker, and waits regardless of interrupts until its work has returned. It waits for
+   * at most the client's timeout for work that has lost its lock, and for the error handler. In the
+   * worker's own work or error handler, it does not wait.
    */
   @Override
   void close();

@@ -40,10 +40,7 @@ class Workers implements SmartLifecycle {
   @Override
   public void stop() {
     workers.forEach(Worker::stop);
-    for (Worker worker : workers) {
-      // Waits for the drain and the current batches, however long they take.
-      worker.termination().exceptionally(error -> null).toCompletableFuture().join();
-    }
+    workers.forEach(Worker::close); // Waits for the current run and batches.
   }
 
   @Override

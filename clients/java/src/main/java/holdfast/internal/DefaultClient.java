@@ -1,6 +1,7 @@
 package holdfast.internal;
 
 import static java.util.Objects.requireNonNull;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import holdfast.DistributedLock;
 import holdfast.DistributedSemaphore;
@@ -10,6 +11,7 @@ import holdfast.MultiLock;
 import holdfast.PartitionGroup;
 import holdfast.RunOnceJob;
 import holdfast.ScheduledJob;
+import java.time.Duration;
 import java.util.Collection;
 
 /** Validates names, and creates the recipes with their defaults. */
@@ -72,6 +74,12 @@ record DefaultClient(Engine engine) implements HoldfastClient {
 
   @Override
   public void close() {
-    engine.close();
+    engine.shutdown.close();
+  }
+
+  @Override
+  public boolean closeWithin(Duration limit) {
+    engine.shutdown.limit(Math.min(MILLISECONDS.convert(limit), Waits.FOREVER_MS));
+    return engine.shutdown.close();
   }
 }

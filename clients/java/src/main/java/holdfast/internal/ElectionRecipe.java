@@ -44,7 +44,8 @@ final class ElectionRecipe extends Recipe<Election> implements Election {
 
   @Override
   public Worker start(Work<? super Leadership, ?> work) {
-    var supervisor = new Supervisor(engine, "election \"" + name + "\"", options);
+    var supervisor =
+        new Supervisor(engine, Supervisor.Kind.HOLDER, "election \"" + name + "\"", options);
     return supervisor.start(
         new Candidate(supervisor, name, options, metadata, requireNonNull(work))::run);
   }
@@ -56,7 +57,8 @@ final class ElectionRecipe extends Recipe<Election> implements Election {
 
   @Override
   public Worker observe(Consumer<? super Optional<Leader>> listener) {
-    var supervisor = new Supervisor(engine, "observer of \"" + name + "\"", options);
+    var supervisor =
+        new Supervisor(engine, Supervisor.Kind.OBSERVER, "observer of \"" + name + "\"", options);
     return supervisor.start(new LeaderObserver(supervisor, name, requireNonNull(listener))::run);
   }
 }

@@ -2,12 +2,10 @@ package holdfast.internal;
 
 import holdfast.HoldfastException;
 import java.util.Queue;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** What all parts of one client share, and the order in which they shut down. */
+/** What all parts of one client share. */
 final class Engine {
   final String owner;
   final long timeoutMs;
@@ -18,20 +16,25 @@ final class Engine {
   final Transport transport;
   final ReentryDetector reentries;
   final ScheduleRegistry schedules;
+  final RunningWork work;
+  final ExitWatcher exits;
+  final Shutdown shutdown;
 
-  /** The first phase of closing, which stops only the schedulers in {@link #drains}. */
+  /**
+   * The first phase of closing, which stops candidates, partitions and the requests of schedulers.
+   */
   final Cancellation draining = new Cancellation();
 
-  /** The second phase, which stops all waits and all work. */
+  /** The second phase, which stops all other waits and work. */
   final Cancellation closing = new Cancellation();
 
   /** The last phase, which also ends all leases. */
   final Cancellation terminated = new Cancellation();
 
-  /** The schedulers that have a drain time. */
+  /** The schedulers, until their drain has ended. */
   final Activities drains = new Activities();
 
-  /** The waiters, the held locks and all other workers. */
+  /** The waiters, the held locks and the workers. */
   final Activities pending = new Activities();
 
   /** The group of each running partition worker. */
@@ -40,9 +43,8 @@ final class Engine {
   /** How many unconfirmed releases have outlasted the wait of their caller. */
   final AtomicInteger overdueReleases = new AtomicInteger();
 
-  private final Activities cleanups = new Activities();
-  private final AtomicBoolean hasCloser = new AtomicBoolean();
-  private final CompletableFuture<Void> closed = new CompletableFuture<>();
+  /** The releases and withdrawals in progress. */
+  final Activities cleanups = new Activities();
 
   Engine(Settings settings) {
     owner = settings.ownerOrDefault();
@@ -59,6 +61,9 @@ final class Engine {
       threads.close();
       throw invalid;
     }
+    work = new RunningWork(loop, log);
+    exits = new ExitWatcher(threads, terminated);
+    shutdown = new Shutdown(this);
   }
 
   /** Makes a call that is retried for the client's timeout, and waits for its response. */
@@ -87,43 +92,5 @@ final class Engine {
    */
   long shutdownTimeoutMs() {
     return timeoutMs / 3;
-  }
-
-  void close() {
-    if (threads.includesCurrentThread() || Execution.isInWorkOf(this)) {
-      // This thread would wait for itself.
-      Thread closer = threads.newThread("close", this::closeOnce);
-      closer.setDaemon(false);
-      closer.start();
-    } else {
-      closeOnce();
-      Waits.awaitUninterruptibly(closed, Waits.FOREVER_MS);
-    }
-  }
-
-  private void closeOnce() {
-    if (hasCloser.getAndSet(true)) {
-      return;
-    }
-    draining.cancel(StopReason.CLOSED);
-    Waits.awaitUninterruptibly(drains.shutDown(), Waits.FOREVER_MS);
-
-    closing.cancel(StopReason.CLOSED);
-    long deadline = clock.now() + timeoutMs;
-    if (!Waits.awaitUninterruptibly(pending.shutDown(), timeoutMs)) {
-      log.warn(
-          "some work has not returned, or a HeldLock was not closed, so its lock is left to expire");
-    }
-    long graceMs = Math.min(shutdownTimeoutMs(), deadline - clock.now());
-    if (!Waits.awaitUninterruptibly(cleanups.shutDown(), graceMs)) {
-      log.warn(
-          "the cluster has not confirmed all releases, so some locks or requests are left to expire");
-    }
-
-    terminated.cancel(StopReason.CLOSED);
-    transport.close();
-    log.flush();
-    threads.close();
-    closed.complete(null);
   }
 }

@@ -59,7 +59,9 @@ final class Execution {
     signal.execution = execution;
     T value = null;
     Throwable thrown = null;
-    try (var listening = signal.stop.onCancel(reason -> execution.requestInterrupt())) {
+    try (var running = signal.engine.work.add(signal);
+        var watching = signal.engine.exits.watch(signal::loseToExit);
+        var listening = signal.stop.onCancel(reason -> execution.requestInterrupt())) {
       signal.ensureActive();
       value = work.call();
     } catch (Throwable e) {

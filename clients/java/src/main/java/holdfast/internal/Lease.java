@@ -1,6 +1,7 @@
 package holdfast.internal;
 
 import holdfast.internal.StopReason.Loss;
+import java.util.List;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -11,6 +12,8 @@ import org.jspecify.annotations.Nullable;
  * process can therefore lose the lease, but cannot hide the loss.
  */
 final class Lease {
+  private static final int NAMES_MAX = 5;
+
   /** Fires when the work must stop. The lease may continue while it does. */
   final Cancellation stop = new Cancellation();
 
@@ -37,6 +40,17 @@ final class Lease {
         engine.terminated.onCancel(why -> lose("", "the client was closed before the work ended")));
     end.closeOnCancel(engine.loop.afterFailure(this::watch));
     watch();
+  }
+
+  /** Names the first few locks, for a message. */
+  static String describe(List<Lease> leases) {
+    List<String> names =
+        leases.stream().map(lease -> "lock " + lease.name).distinct().sorted().toList();
+    if (names.size() <= NAMES_MAX) {
+      return String.join(", ", names);
+    }
+    return "%s and %s more"
+        .formatted(String.join(", ", names.subList(0, NAMES_MAX)), names.size() - NAMES_MAX);
   }
 
   Validity validity() {

@@ -12,8 +12,7 @@ import org.jspecify.annotations.Nullable;
 final class LeaseSignal implements StopSignal {
   final Engine engine;
   final Cancellation stop = new Cancellation();
-
-  private final List<Lease> leases;
+  final List<Lease> leases;
 
   /** The work that this signal interrupts. A {@code HeldLock} has none. */
   volatile @Nullable Execution execution;
@@ -46,6 +45,11 @@ final class LeaseSignal implements StopSignal {
       }
     }
     return stop.isCanceled() || engine.closing.isCanceled();
+  }
+
+  /** Leaves the locks to expire, as a crash would, because other threads of the work may run on. */
+  void loseToExit() {
+    leases.forEach(lease -> lease.lose("", "its work has called System.exit"));
   }
 
   @Override

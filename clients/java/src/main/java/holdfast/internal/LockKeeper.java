@@ -32,7 +32,9 @@ final class LockKeeper {
     activity = engine.pending.enter();
     lease.onLoss(
         loss -> {
-          engine.log.warn(loss.toException().getMessage());
+          if (!engine.terminated.isCanceled()) { // Closing reports the locks that it leaves.
+            engine.log.warn(loss.toException().getMessage());
+          }
           activity.close();
         });
     lease.end.closeOnCancel(engine.reentries.register(lock));

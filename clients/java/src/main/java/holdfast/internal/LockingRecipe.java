@@ -77,6 +77,7 @@ abstract class LockingRecipe<S, G, H> extends Recipe<S> {
   /** Creates everything that the caller gets, because even the {@code Optional} needs memory. */
   private Optional<H> handOver(Holding holding) {
     try {
+      holding.keepers.forEach(keeper -> engine.shutdown.addHeldByHand(keeper.lease));
       return Optional.of(toHeld(holding));
     } catch (RuntimeException | Error e) {
       holding.abandon();

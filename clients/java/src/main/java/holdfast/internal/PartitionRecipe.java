@@ -53,7 +53,8 @@ final class PartitionRecipe extends Recipe<PartitionGroup> implements PartitionG
 
   @Override
   public Worker start(Work<? super Partition, ?> work) {
-    var supervisor = new Supervisor(engine, "group \"" + name + "\"", options);
+    var supervisor =
+        new Supervisor(engine, Supervisor.Kind.HOLDER, "group \"" + name + "\"", options);
     Json fields =
         options
             .toJson(Option.MAX_PARTITIONS, Option.MAX_HOLD, Option.LOCK_DELAY, Option.RESTART_DELAY)

@@ -81,7 +81,8 @@ final class ScheduleRecipe extends Recipe<ScheduledJob> implements ScheduledJob 
 
   @Override
   public Worker start(Work<? super ScheduledRun, ?> work) {
-    var supervisor = new Supervisor(engine, "job \"" + name + "\"", options);
+    var supervisor =
+        new Supervisor(engine, Supervisor.Kind.SCHEDULER, "job \"" + name + "\"", options);
     Json fields =
         options.toJson(Option.CATCH_UP, Option.JITTER, Option.START_DEADLINE).putAll(schedule);
     var scheduler = new Scheduler(supervisor, name, options, fields, requireNonNull(work));

@@ -21,6 +21,16 @@ final class Supervisor implements Worker {
 
   private static final long THREAD_RETRY_MS = 1000;
 
+  /** Decides when closing the client stops a worker. */
+  enum Kind {
+    /** It continues during a drain, because a run may depend on it. */
+    OBSERVER,
+    /** A candidate or a partition worker stops at once. */
+    HOLDER,
+    /** It stops at once, and closing waits for {@link #endDrain}. */
+    SCHEDULER
+  }
+
   interface Task {
     void run() throws InterruptedException;
   }
@@ -28,9 +38,9 @@ final class Supervisor implements Worker {
   final Engine engine;
   final Cancellation stopping = new Cancellation();
 
+  private final Kind kind;
   private final String description;
   private final @Nullable Consumer<? super HoldfastException> errorHandler;
-  private final long drainMs;
   private final Mailbox errors;
   private final Activities tasks = new Activities();
   private final Set<Thread> ownThreads = ConcurrentHashMap.newKeySet();
@@ -40,14 +50,15 @@ final class Supervisor implements Worker {
   private final CompletableFuture<Void> termination = new CompletableFuture<>();
   private volatile @Nullable HoldfastException fatalError;
   private volatile boolean lacksThreads;
+  private Registration drain = Registration.NONE;
   private List<String> warnings = List.of();
   private boolean wasAccepted;
 
-  Supervisor(Engine engine, String description, Options options) {
+  Supervisor(Engine engine, Kind kind, String description, Options options) {
     this.engine = engine;
+    this.kind = kind;
     this.description = description;
     errorHandler = options.errorHandler();
-    drainMs = options.get(Option.DRAIN);
     errors = new Mailbox(engine.threads);
   }
 
@@ -56,9 +67,12 @@ final class Supervisor implements Worker {
    * worker.
    */
   Worker start(Task main) {
-    Registration activity = (drainMs > 0 ? engine.drains : engine.pending).enter();
+    Registration activity = engine.pending.enter();
     try {
-      stopping.follow(drainMs > 0 ? engine.draining : engine.closing);
+      if (kind == Kind.SCHEDULER) {
+        drain = engine.drains.enter();
+      }
+      stopping.follow(kind == Kind.OBSERVER ? engine.closing : engine.draining);
       stopping.throwIfCanceled();
       stopping.onCancel(reason -> wake());
       Runnable end = () -> end(activity);
@@ -67,14 +81,22 @@ final class Supervisor implements Worker {
       thread.start();
       return this;
     } catch (RuntimeException | Error e) {
+      stop();
+      endDrain();
       activity.close();
       throw e;
     }
   }
 
+  /** Lets closing go on to stop all other work. */
+  void endDrain() {
+    drain.close();
+    drained.complete(null);
+  }
+
   private void end(Registration activity) {
     stop();
-    drained.complete(null);
+    endDrain();
     // Closing the client does not wait for work that has lost its lock.
     activity.close();
     Waits.uninterruptibly(() -> engine.terminated.await(tasks.shutDown(), Waits.FOREVER_MS));
@@ -96,10 +118,16 @@ final class Supervisor implements Worker {
   @Nullable OutOfMemoryError spawn(Task task, Runnable next) {
     Registration activity = tasks.enter();
     try {
+      Task watched =
+          () -> {
+            try (var watching = engine.exits.watch(activity::close)) {
+              task.run();
+            }
+          };
       Runnable body =
           () -> {
             try (activity) {
-              runThen(task, next);
+              runThen(watched, next);
             }
           };
       engine.threads.start(description + " work", body);
@@ -293,12 +321,15 @@ final class Supervisor implements Worker {
     if (ownThreads.contains(Thread.currentThread())) {
       return;
     }
-    // Only a run gets the drain time. An error handler may be waiting for this thread, in
-    // System.exit.
-    Waits.awaitUninterruptibly(drained, drainMs);
+    try (var notice = engine.work.warnIfSlow(ownThreads::contains)) {
+      if (kind == Kind.SCHEDULER) {
+        Waits.awaitUninterruptibly(drained, Waits.FOREVER_MS);
+      }
+      engine.work.await(ownThreads::contains, engine.terminated);
+    }
+    // No lock depends on the rest. An error handler may be waiting for this thread, in System.exit.
     if (!Waits.awaitUninterruptibly(ended, engine.timeoutMs)) {
-      warn(
-          "its interrupted work or its error handler has not returned; running work keeps its lock");
+      warn("its error handler, or work that has lost its lock, has not returned");
     }
   }
 

@@ -38,6 +38,7 @@ final class ConformanceAdapter {
                     "keyFile",
                     "shiftClock",
                     "environment",
+                    "closeInside",
                     "schedule",
                     "partitions")));
     var adapter = new ConformanceAdapter();

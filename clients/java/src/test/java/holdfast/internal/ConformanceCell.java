@@ -20,14 +20,16 @@ import java.time.Duration;
 import java.time.ZoneId;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.function.BiFunction;
 
 /** One cell of the conformance suite: a recipe, and the calls of its work. */
 final class ConformanceCell {
-  /** A call of the work, and the command that ends it. */
-  private record Running(Grant grant, CompletableFuture<String> ending) {}
+  /** A call of the work, and the commands that its own thread must obey. */
+  private record Running(Grant grant, BlockingQueue<Json> commands) {}
 
   private final HoldfastClient client;
   private final Json start;
@@ -63,6 +65,8 @@ final class ConformanceCell {
       report("settled", new Json().put("code", null));
     } catch (HoldfastException e) {
       report("settled", describe(e));
+    } catch (IllegalArgumentException e) {
+      report("settled", describe(new HoldfastException("invalid_option", e.toString())));
     } catch (InterruptedException | RuntimeException e) {
       report("settled", new Json().put("code", e.toString()));
     }
@@ -71,12 +75,12 @@ final class ConformanceCell {
   void obey(Json command) {
     switch (command.text("command")) {
       case "stop" -> worker.join().stop();
-      case "close" -> new Thread(this::closeClient).start();
+      case "close" -> new Thread(() -> closeClient(command)).start();
       case "check" -> {
         Grant grant = addressee(command).grant();
         report("checked", about(grant).put("held", grant.isActive()));
       }
-      default -> addressee(command).ending().complete(command.text("command"));
+      default -> addressee(command).commands().add(command);
     }
   }
 
@@ -84,8 +88,12 @@ final class ConformanceCell {
     return requireNonNull(works.get(command.number("token")));
   }
 
-  private void closeClient() {
-    client.close();
+  private void closeClient(Json command) {
+    if (command.has("timeoutMs")) {
+      client.closeWithin(Duration.ofMillis(command.number("timeoutMs")));
+    } else {
+      client.close();
+    }
     report("closed", new Json());
   }
 
@@ -96,17 +104,17 @@ final class ConformanceCell {
 
   private void holdManually() throws InterruptedException {
     try (HeldLock lock = lock().acquire()) {
-      CompletableFuture<String> ending = reportStart(lock);
+      BlockingQueue<Json> commands = reportStart(lock);
       lock.onStop(reason -> reportStop(lock, reason));
-      end(ending);
+      obeyUntilEnd(commands);
     }
   }
 
   /** Learns only from the interrupt that it must stop. */
-  private void work(Grant grant) {
-    CompletableFuture<String> ending = reportStart(grant);
+  private void work(Grant grant) throws InterruptedException {
+    BlockingQueue<Json> commands = reportStart(grant);
     try {
-      Waits.await(ending, Waits.FOREVER_MS);
+      obeyUntilEnd(commands);
     } catch (InterruptedException interrupt) {
       try {
         grant.ensureActive();
@@ -114,12 +122,17 @@ final class ConformanceCell {
       } catch (HoldfastException reason) {
         reportStop(grant, reason);
       }
+      obeyUntilEnd(commands);
     }
-    end(ending);
   }
 
-  private static void end(CompletableFuture<String> ending) {
-    if (ending.join().equals("throw")) {
+  private void obeyUntilEnd(BlockingQueue<Json> commands) throws InterruptedException {
+    Json command = commands.take();
+    while (command.text("command").equals("closeInside")) {
+      closeClient(command);
+      command = commands.take();
+    }
+    if (command.text("command").equals("throw")) {
       throw new HoldfastException("work_failed", "the work failed");
     }
   }
@@ -154,6 +167,7 @@ final class ConformanceCell {
     }
     job = time(job, "maxHoldMs", ScheduledJob::withMaxHold);
     job = time(job, "catchUpMs", ScheduledJob::withCatchUp);
+    job = time(job, "drainMs", ScheduledJob::withDrain);
     job = time(job, "jitterMs", ScheduledJob::withJitter);
     job = time(job, "startDeadlineMs", ScheduledJob::withStartDeadline);
     job = time(job, "retryMs", ScheduledJob::withRetryDelay);
@@ -182,9 +196,9 @@ final class ConformanceCell {
     return start.has(field) ? with.apply(recipe, (int) start.number(field)) : recipe;
   }
 
-  private CompletableFuture<String> reportStart(Grant grant) {
-    var ending = new CompletableFuture<String>();
-    works.put(hasManyWorks ? grant.token() : 0, new Running(grant, ending));
+  private BlockingQueue<Json> reportStart(Grant grant) {
+    BlockingQueue<Json> commands = new LinkedBlockingQueue<>();
+    works.put(hasManyWorks ? grant.token() : 0, new Running(grant, commands));
     Json fields = new Json().put("token", grant.token());
     if (grant instanceof Partition partition) {
       fields.put("partition", partition.partitionName());
@@ -195,7 +209,7 @@ final class ConformanceCell {
           .put("plannedAt", run.plannedAt().toEpochMilli());
     }
     report("started", fields);
-    return ending;
+    return commands;
   }
 
   private void reportStop(Grant grant, HoldfastException reason) {

@@ -229,7 +229,10 @@ class StoppingTest extends NodeFixture {
   void closingNeverReleasesALockThatIsStillInUse() throws Exception {
     HoldfastClient impatient = settings().timeout(Duration.ofMillis(50)).build();
     HeldLock lock = impatient.mutex(name).withTtl(Duration.ofHours(1)).acquire();
-    impatient.close();
+    try (var log = new LogCapture()) {
+      impatient.close();
+      assertEquals(1, log.count("leaves lock " + name + " to expire"));
+    }
     assertEquals(List.of(lock.token()), node.holders(name));
     assertThrows(LockLostException.class, lock::close);
   }
@@ -243,19 +246,17 @@ class StoppingTest extends NodeFixture {
           started.add(grant);
           finished.join();
         };
-    HoldfastClient impatient = settings().timeout(Duration.ofSeconds(1)).build();
     Duration ttl = Duration.ofMinutes(5);
-    impatient.election(name).withTtl(ttl).start(batch);
-    impatient.partitionGroup(name, 1).withTtl(ttl).start(batch);
-    impatient
+    client.election(name).withTtl(ttl).start(batch);
+    client.partitionGroup(name, 1).withTtl(ttl).start(batch);
+    client
         .scheduledJob(name + "/job", "@yearly")
         .withTtl(ttl)
         .withCatchUp(Duration.ofDays(400))
-        .withDrain(Duration.ofMillis(10))
         .start(batch);
     List<Grant> grants = List.of(started.take(), started.take(), started.take());
     try {
-      impatient.close();
+      assertFalse(client.closeWithin(Duration.ofMillis(100)));
       for (Grant grant : grants) {
         assertEquals(List.of(grant.token()), node.holders(grant.lockName()));
         assertThrows(LockLostException.class, grant::ensureActive);

@@ -134,7 +134,6 @@ class WorkerTest extends NodeFixture {
   void drainingRunFinishesAndCanStillUseTheClient() throws Exception {
     Engine engine = ((DefaultClient) client).engine();
     dueJob()
-        .withDrain(Duration.ofHours(1))
         .start(
             run -> {
               client.close();
@@ -168,6 +167,7 @@ class WorkerTest extends NodeFixture {
         .closing
         .onCancel(reason -> wasActive.complete(started.join().isActive()));
     dueJob()
+        .withDrain(Duration.ZERO)
         .start(
             run -> {
               started.complete(run);
@@ -233,7 +233,6 @@ class WorkerTest extends NodeFixture {
       Worker worker =
           impatient
               .scheduledJob(name, "61 * * * *")
-              .withDrain(Duration.ofHours(1))
               .withErrorHandler(
                   error -> {
                     reported.complete(error);
@@ -287,7 +286,7 @@ class WorkerTest extends NodeFixture {
         };
     List<Worker> workers =
         List.of(
-            dueJob().start(work),
+            dueJob().withDrain(Duration.ZERO).start(work),
             client.election(name + "/leader").start(work),
             client.partitionGroup(name, 1).start(work));
     TestNode.until(() -> started.getCount() == 0 || !workers.stream().allMatch(Worker::isRunning));

@@ -1,0 +1,64 @@
+package holdfast.internal;
+
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Predicate;
+
+/**
+ * The calls of a client's work that have not returned. Closing waits for those that still hold a
+ * lock. The methods select work by its thread.
+ */
+final class RunningWork {
+  private static final long SLOW_MS = 15_000;
+
+  private final Map<LeaseSignal, Thread> threads = new ConcurrentHashMap<>();
+  private final EventLoop loop;
+  private final Log log;
+
+  RunningWork(EventLoop loop, Log log) {
+    this.loop = loop;
+    this.log = log;
+  }
+
+  /** Records that this thread runs the work of a signal, until the result is closed. */
+  Registration add(LeaseSignal signal) {
+    Registration running = () -> threads.remove(signal);
+    threads.put(signal, Thread.currentThread());
+    return running;
+  }
+
+  /** Returns the leases that are still renewed for the work. */
+  List<Lease> leases(Predicate<Thread> isSelected) {
+    return threads.entrySet().stream()
+        .filter(entry -> isSelected.test(entry.getValue()))
+        .flatMap(entry -> entry.getKey().leases.stream())
+        .filter(lease -> !lease.end.isCanceled())
+        .toList();
+  }
+
+  /** Waits until the work has returned or has lost its locks, or until the limit fires. */
+  void await(Predicate<Thread> isSelected, Cancellation limit) {
+    for (Lease lease : leases(isSelected)) {
+      var ended = new CompletableFuture<Void>();
+      lease.end.onCancel(reason -> ended.complete(null));
+      Waits.uninterruptibly(() -> limit.await(ended, Waits.FOREVER_MS));
+    }
+  }
+
+  /** Says once which work a slow shutdown waits for, unless the result is closed first. */
+  Registration warnIfSlow(Predicate<Thread> isSelected) {
+    return loop.schedule(SLOW_MS, () -> warnOf(leases(isSelected)));
+  }
+
+  private void warnOf(List<Lease> leases) {
+    if (!leases.isEmpty()) {
+      log.warn(
+          "close() has waited 15 s for the work under "
+              + Lease.describe(leases)
+              + ", and keeps renewing until that work returns. Make the work stop when it is"
+              + " interrupted, or call closeWithin() on the client");
+    }
+  }
+}

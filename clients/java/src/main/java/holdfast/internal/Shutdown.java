@@ -1,0 +1,116 @@
+package holdfast.internal;
+
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/** Closes a client, in the steps that {@link holdfast.HoldfastClient#close} lists. */
+final class Shutdown {
+  /** Fires when a caller's limit ends the drains that have no drain time of their own. */
+  final Cancellation drainLimit = new Cancellation();
+
+  /** Fires when a caller's limit ends the wait for work and releases. */
+  private final Cancellation waitLimit = new Cancellation();
+
+  private final Engine engine;
+  private final Set<Lease> heldByHand = ConcurrentHashMap.newKeySet();
+  private final AtomicBoolean hasCloser = new AtomicBoolean();
+
+  /** Completes with whether all locks were released. */
+  private final CompletableFuture<Boolean> closed = new CompletableFuture<>();
+
+  private volatile long releaseWaitMs;
+
+  Shutdown(Engine engine) {
+    this.engine = engine;
+    releaseWaitMs = engine.timeoutMs;
+  }
+
+  /** Records a lock that only the application can release. */
+  void addHeldByHand(Lease lease) {
+    heldByHand.add(lease);
+    lease.end.closeOnCancel(() -> heldByHand.remove(lease));
+  }
+
+  /** Limits the drain, and then the remaining waits, even if closing has begun. */
+  void limit(long limitMs) {
+    releaseWaitMs = limitMs;
+    engine.loop.schedule(limitMs, () -> drainLimit.cancel(StopReason.CLOSED));
+    engine.closing.onCancel(
+        reason -> engine.loop.schedule(limitMs, () -> waitLimit.cancel(reason)));
+  }
+
+  /** Returns whether the client is closed, and has released all its locks. */
+  boolean close() {
+    if (engine.threads.includesCurrentThread() || Execution.isInWorkOf(engine)) {
+      // This thread would wait for itself.
+      Thread closer = engine.threads.newThread("close", this::closeOnce);
+      closer.setDaemon(false);
+      closer.start();
+    } else {
+      closeOnce();
+      Waits.awaitUninterruptibly(closed, Waits.FOREVER_MS);
+    }
+    return closed.getNow(false);
+  }
+
+  private void closeOnce() {
+    if (hasCloser.getAndSet(true)) {
+      return;
+    }
+    try (var notice = engine.work.warnIfSlow(thread -> true)) {
+      engine.draining.cancel(StopReason.CLOSED);
+      Waits.awaitUninterruptibly(engine.drains.shutDown(), Waits.FOREVER_MS);
+      engine.closing.cancel(StopReason.CLOSED);
+      engine.work.await(thread -> true, waitLimit);
+    }
+    boolean hasReleasedAll = awaitReleases();
+
+    engine.terminated.cancel(StopReason.CLOSED);
+    engine.transport.close();
+    engine.log.flush();
+    engine.threads.close();
+    closed.complete(hasReleasedAll);
+  }
+
+  private boolean awaitReleases() {
+    long deadline = engine.clock.now() + releaseWaitMs;
+    awaitUntil(engine.pending.shutDown(), deadline);
+    boolean hasLeftLocks = warnOfHeldLocks();
+    long graceDeadline = Math.min(engine.clock.now() + engine.shutdownTimeoutMs(), deadline);
+    boolean isConfirmed = awaitUntil(engine.cleanups.shutDown(), graceDeadline);
+    if (!isConfirmed) {
+      engine.log.warn(
+          "the cluster has not confirmed all releases, so some locks or requests are left to expire");
+    }
+    return isConfirmed && !hasLeftLocks;
+  }
+
+  private boolean awaitUntil(CompletableFuture<?> future, long deadline) {
+    Waits.uninterruptibly(() -> waitLimit.await(future, deadline - engine.clock.now()));
+    return future.isDone();
+  }
+
+  /** Returns whether any lock is still held. */
+  private boolean warnOfHeldLocks() {
+    List<Lease> working = engine.work.leases(thread -> true);
+    if (!working.isEmpty()) {
+      engine.log.warn(
+          "the client leaves "
+              + Lease.describe(working)
+              + " to expire, because the work was still running when closeWithin() stopped"
+              + " waiting. Call close(), or pass a longer limit");
+    }
+    List<Lease> forgotten = List.copyOf(heldByHand);
+    if (!forgotten.isEmpty()) {
+      engine.log.warn(
+          "close() leaves "
+              + Lease.describe(forgotten)
+              + " to expire, because a HeldLock was not closed. Close each HeldLock before or"
+              + " while the client closes");
+    }
+    return !working.isEmpty() || !forgotten.isEmpty();
+  }
+}
