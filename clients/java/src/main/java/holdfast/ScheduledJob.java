@@ -84,6 +84,9 @@ public interface ScheduledJob {
   /**
    * Starts a scheduler in the background, which calls the work in a new thread for each attempt. An
    * invalid cron expression ends it.
+   *
+   * @throws IllegalArgumentException if the client has another scheduler of this job, which has not
+   *     been told to stop
    */
   @CanIgnoreReturnValue
   Worker start(Work<? super ScheduledRun, ?> work);

@@ -15,7 +15,7 @@ final class Engine {
   final Log log;
   final Transport transport;
   final ReentryDetector reentries;
-  final ScheduleRegistry schedules;
+  final ScheduleRegistry schedules = new ScheduleRegistry();
   final RunningWork work;
   final ExitWatcher exits;
   final Shutdown shutdown;
@@ -54,7 +54,6 @@ final class Engine {
     loop = threads.loop();
     log = new Log(threads);
     reentries = new ReentryDetector(clock, log);
-    schedules = new ScheduleRegistry(log);
     try {
       transport = new Transport(settings, clock, threads, log);
     } catch (RuntimeException invalid) {

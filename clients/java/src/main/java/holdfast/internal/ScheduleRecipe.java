@@ -86,8 +86,7 @@ final class ScheduleRecipe extends Recipe<ScheduledJob> implements ScheduledJob 
     Json fields =
         options.toJson(Option.CATCH_UP, Option.JITTER, Option.START_DEADLINE).putAll(schedule);
     var scheduler = new Scheduler(supervisor, name, options, fields, requireNonNull(work));
-    Worker worker = supervisor.start(scheduler::run);
     engine.schedules.add(name, supervisor.stopping);
-    return worker;
+    return supervisor.start(scheduler::run);
   }
 }

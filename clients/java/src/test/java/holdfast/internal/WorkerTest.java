@@ -78,19 +78,16 @@ class WorkerTest extends NodeFixture {
   }
 
   @Test
-  void clientWarnsOnceOfSeveralLiveSchedulesOfOneJob() {
-    String warning = "give each task its own job name";
+  void secondLiveScheduleOfAJobIsRejected() {
     ScheduledJob job = client.scheduledJob(name, "@yearly");
-    try (var log = new LogCapture()) {
-      job.start(run -> {}).stop();
-      // A worker writes the client's pending messages before it ends.
-      try (Worker replacement = job.start(run -> {})) {
-        client.scheduledJob(name + "-other", "@yearly").start(run -> {}).close();
-        assertEquals(0, log.count(warning));
-        job.start(run -> {}).close();
-        job.start(run -> {}).close();
-        assertEquals(1, log.count(warning));
-      }
+    job.start(run -> {}).stop();
+    try (Worker replacement = job.start(run -> {});
+        HoldfastClient other = settings().build()) {
+      client.scheduledJob(name + "-other", "@yearly").start(run -> {});
+      other.scheduledJob(name, "@yearly").start(run -> {});
+      var error = assertThrows(IllegalArgumentException.class, () -> job.start(run -> {}));
+      assertTrue(error.toString().contains("Give each task its own job name"));
+      assertTrue(replacement.isRunning());
     }
   }
 
