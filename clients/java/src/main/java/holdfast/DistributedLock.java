@@ -57,7 +57,12 @@ public interface DistributedLock {
    */
   <X extends Exception> void runLocked(Work<? super Grant, X> work) throws X, InterruptedException;
 
-  /** Like {@link #runLocked}, but returns the result of the work. */
+  /**
+   * Like {@link #runLocked}, but returns the result of the work.
+   *
+   * @throws IllegalArgumentException if the result is a stream, a reactive publisher or an
+   *     unfinished future, which would run without the lock
+   */
   <T extends @Nullable Object, X extends Exception> T callLocked(
       Computation<? super Grant, T, X> work) throws X, InterruptedException;
 

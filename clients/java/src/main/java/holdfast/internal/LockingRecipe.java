@@ -50,7 +50,9 @@ abstract class LockingRecipe<S, G, H> extends Recipe<S> {
       Computation<? super G, T, X> work) throws X, InterruptedException {
     Holding holding = hold(options);
     try {
-      return holding.run(() -> work.call(toGrant(holding))).<X>get();
+      return holding
+          .run(() -> LazyResults.reject(work.call(toGrant(holding)), names.get(0)))
+          .<X>get();
     } finally {
       holding.abandon();
     }

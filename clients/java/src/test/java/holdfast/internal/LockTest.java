@@ -25,9 +25,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Flow;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.DisabledOnOs;
 import org.junit.jupiter.api.condition.OS;
@@ -52,6 +56,34 @@ class LockTest extends NodeFixture {
                           throw failure;
                         })));
     assertEquals(List.of(), node.holders(name));
+  }
+
+  @Test
+  void resultThatWouldRunWithoutTheLockIsRejected() throws Exception {
+    Flow.Publisher<String> publisher = subscriber -> {};
+    var unfinished = new CompletableFuture<String>();
+    for (Object lazy :
+        List.of(
+            Stream.of(1),
+            IntStream.of(1),
+            publisher,
+            unfinished,
+            unfinished.minimalCompletionStage(),
+            new FutureTask<>(() -> 1))) {
+      assertThrows(
+          IllegalArgumentException.class, () -> client.mutex(name).callLocked(grant -> lazy));
+      assertThrows(
+          IllegalArgumentException.class, () -> client.multiLock(name).callLocked(grant -> lazy));
+      assertEquals(List.of(), node.holders(name));
+    }
+    for (Object finished :
+        Arrays.asList(
+            null,
+            List.of(1),
+            CompletableFuture.completedFuture(1),
+            CompletableFuture.completedStage(1))) {
+      assertSame(finished, client.mutex(name).callLocked(grant -> finished));
+    }
   }
 
   @Test
