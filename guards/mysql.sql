@@ -1,10 +1,17 @@
 -- The Holdfast fencing guard for MySQL 8.0.29 or later and for MariaDB. It protects InnoDB tables from the former holders
 -- of a lock. The manual describes its use in docs/guides/fencing/mysql.md.
 --
--- This file has two statements and no client commands, so that drivers and migration tools can run it. The command-line
+-- This file has three statements and no client commands, so that drivers and migration tools can run it. The command-line
 -- client needs its --delimiter option to keep the procedure whole. The file creates only what is missing.
---
--- Exclude holdfast_tokens from generated migrations, or tools such as Alembic, Drizzle Kit and Prisma drop it.
+
+-- An empty table would accept former holders, so this file does not replace a table that was dropped, for example by a
+-- generated migration. MySQL has SIGNAL only in stored programs. An invalid mode raises an error that quotes it instead.
+SET SESSION sql_mode = IF(
+  EXISTS (SELECT 1 FROM information_schema.routines WHERE routine_schema = DATABASE() AND routine_name = 'holdfast_guard')
+    AND NOT EXISTS (SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'holdfast_tokens'),
+  'holdfast_tokens was dropped. Stop every process that uses the guard. Then run DROP PROCEDURE holdfast_guard and install again',
+  @@SESSION.sql_mode
+);
 
 -- The highest token of each resource. Never delete a row, because former holders could then write again.
 CREATE TABLE IF NOT EXISTS holdfast_tokens (

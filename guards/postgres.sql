@@ -5,13 +5,12 @@
 -- that presents a lower one.
 --
 -- Run this file in one transaction, as a migration or with psql --single-transaction -v ON_ERROR_STOP=1. It creates one
--- table and its functions in the first schema of the search path, and changes none of your tables. It needs no superuser
--- and no extension. The same role may run it again, also concurrently. It does not wait for guarded transactions.
+-- table and its functions in the first schema of the search path. It needs no superuser and no extension. The same role
+-- may run it again, also concurrently. It neither changes your tables nor waits for their transactions, except to add
+-- the triggers that a table of holdfast_guard_table lacks.
 --
 -- The functions run with the privileges of their caller. An application needs USAGE on the schema, EXECUTE on the
 -- functions that it calls, and SELECT, INSERT and UPDATE on holdfast_tokens.
---
--- Exclude holdfast_tokens from generated migrations, or tools such as Alembic, Drizzle Kit and Prisma drop it.
 --
 --   holdfast_guard_transaction(resource, token, idle_timeout)   Checks a token, and limits how long a stall can block.
 --   holdfast_guard(resource, token)                             Only checks a token.
@@ -23,10 +22,30 @@
 --
 --   LK412   The token is stale, because another process has held the lock since.
 --   LK428   A table requires the guard, and the transaction has not passed it.
---   LK400   An argument is invalid.
+--   LK400   An argument is invalid, or a write to a table of holdfast_guard_table has no token.
+--   LK500   The installation has found that holdfast_tokens was dropped.
 
 -- Concurrent installations wait for each other here.
 SELECT pg_advisory_xact_lock(hashtextextended('holdfast_guard', 0));
+
+-- An empty table would accept former holders, so this file does not replace a table that was dropped. The installer of an
+-- earlier release may have done so already. That shows in the loss of the function that depends on the table.
+DO $guard$
+DECLARE
+  functions name[] := ARRAY(SELECT proname FROM pg_proc JOIN pg_namespace ON pg_namespace.oid = pronamespace
+    WHERE nspname = current_schema() AND starts_with(proname, 'holdfast_'));
+  is_missing boolean := to_regclass(quote_ident(current_schema()) || '.holdfast_tokens') IS NULL;
+  was_replaced boolean := 'holdfast_require_row_token' = ANY (functions)
+    AND 'holdfast_exclude_tokens_from_migrations' <> ALL (functions);
+BEGIN
+  IF 'holdfast_guard' = ANY (functions) AND (is_missing OR was_replaced) THEN
+    RAISE EXCEPTION 'holdfast_tokens was dropped, so the guard would accept former holders: stop every process that uses '
+        'the guard, run DROP FUNCTION holdfast_guard, and install again'
+      USING ERRCODE = 'LK500',
+        HINT = 'Then repeat each holdfast_require_guard, and exclude holdfast_tokens from generated migrations.';
+  END IF;
+END
+$guard$;
 
 -- The highest token of each resource. Do not delete its rows, or former holders can write again. Every guarded
 -- transaction updates a row, so the low fill factor leaves room for HOT updates.
@@ -34,6 +53,11 @@ CREATE TABLE IF NOT EXISTS holdfast_tokens (
   resource      text   CONSTRAINT holdfast_tokens_resource PRIMARY KEY,
   fencing_token bigint NOT NULL
 ) WITH (fillfactor = 50);
+
+-- Generated migrations drop the tables that an application's models lack. This function depends on the table, so a
+-- DROP TABLE without CASCADE fails, with an error that shows the function's name.
+CREATE OR REPLACE FUNCTION holdfast_exclude_tokens_from_migrations(holdfast_tokens) RETURNS void
+LANGUAGE sql AS '';
 
 -- Raises LK412 if the resource has a higher token. Otherwise it records the token and locks the row of the resource, so
 -- that no other holder can pass until this transaction ends. Call it first in the transaction. A rollback discards the
@@ -216,8 +240,7 @@ $guard$;
 
 -- Tables with a token in each row
 --
--- This is weaker than holdfast_guard. It cannot reject a DELETE, or an UPDATE that does not set the column. Many ORMs
--- omit a column whose value has not changed.
+-- This is weaker than holdfast_guard, because a DELETE carries no token, and removes the row's token with the row.
 
 CREATE OR REPLACE FUNCTION holdfast_refuse_stale_row() RETURNS trigger
 LANGUAGE plpgsql AS $guard$
@@ -237,19 +260,60 @@ BEGIN
 END
 $guard$;
 
--- Adds the column fencing_token to a table, and a trigger that rejects a missing or lower token in it. Existing rows
--- have NULL there until their next update. Triggers fire in the order of their names, so this one sees the changes of
--- the others. It is a BEFORE trigger, because an AFTER UPDATE trigger does not fire for a row that changes its partition.
+-- A row whose token stays the same does not show whether the UPDATE has set the column, and many ORMs omit it. Two
+-- triggers therefore call this function for such a row. The first fires only if the column is set, and leaves a marker
+-- that the second consumes. This is not part of the function above, which the installer of an earlier release replaces.
+CREATE OR REPLACE FUNCTION holdfast_require_row_token() RETURNS trigger
+LANGUAGE plpgsql AS $guard$
+BEGIN
+  IF TG_ARGV[0] = 'mark' THEN
+    PERFORM set_config('holdfast.row_has_token', 'on', true);
+  ELSIF current_setting('holdfast.row_has_token', true) = 'on' THEN
+    PERFORM set_config('holdfast.row_has_token', '', true);
+  ELSIF nullif(current_setting('holdfast.allow_unguarded', true), '')::boolean IS NOT TRUE THEN
+    RAISE EXCEPTION 'an UPDATE of % must set fencing_token to the token of its lock, even if the row has that token already',
+        TG_RELID::regclass
+      USING ERRCODE = 'LK400', SCHEMA = TG_TABLE_SCHEMA, TABLE = TG_TABLE_NAME,
+        HINT = 'In SQLAlchemy, call flag_modified for the column. '
+          'For a migration or a repair, run SET LOCAL holdfast.allow_unguarded = on.';
+  END IF;
+  RETURN NEW;
+END
+$guard$;
+
+-- Adds the column fencing_token to a table, and triggers that reject an INSERT or UPDATE with a missing or lower token.
+-- Existing rows have NULL there until their next update. Triggers fire in the order of their names, so these see the
+-- changes of the others. They are BEFORE triggers, because an AFTER UPDATE trigger does not fire for a row that changes
+-- its partition. A repeated call locks no table. Repeat the call after adding an inheritance child.
 CREATE OR REPLACE FUNCTION holdfast_guard_table(guarded regclass) RETURNS void
 LANGUAGE plpgsql AS $guard$
+DECLARE
+  is_unchanged text := 'NEW.fencing_token = OLD.fencing_token';
+  member regclass;
+  wanted record;
 BEGIN
   IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = guarded AND attname = 'fencing_token') THEN
     EXECUTE format('ALTER TABLE %s ADD COLUMN fencing_token bigint', guarded);
   END IF;
-  IF NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = guarded AND tgname = 'zz_holdfast_guard') THEN
-    EXECUTE format('CREATE TRIGGER zz_holdfast_guard BEFORE INSERT OR UPDATE ON %s '
-      'FOR EACH ROW EXECUTE FUNCTION holdfast_refuse_stale_row()', guarded);
-  END IF;
+  FOR member IN SELECT holdfast_table_tree(guarded) LOOP
+    -- A default would take the place of a missing token.
+    IF EXISTS (SELECT FROM pg_attribute WHERE attrelid = member AND attname = 'fencing_token' AND atthasdef) THEN
+      EXECUTE format('ALTER TABLE %s ALTER COLUMN fencing_token DROP DEFAULT', member);
+    END IF;
+    FOR wanted IN
+      SELECT * FROM (VALUES
+        ('zz_holdfast_guard', 'INSERT OR UPDATE', 'true', 'holdfast_refuse_stale_row()'),
+        ('zz_holdfast_guard_mark', 'UPDATE OF fencing_token', is_unchanged, 'holdfast_require_row_token(mark)'),
+        ('zz_holdfast_guard_require', 'UPDATE', is_unchanged, 'holdfast_require_row_token(require)')
+      ) AS triggers (name, events, condition, action)
+    LOOP
+      CONTINUE WHEN EXISTS (SELECT FROM pg_trigger WHERE tgrelid = member AND tgname = wanted.name);
+      -- holdfast_guard always sets the column, and an upgrade must not wait for guarded transactions.
+      CONTINUE WHEN member = 'holdfast_tokens'::regclass AND wanted.name <> 'zz_holdfast_guard';
+      EXECUTE format('CREATE TRIGGER %I BEFORE %s ON %s FOR EACH ROW WHEN (%s) EXECUTE FUNCTION %s',
+        wanted.name, wanted.events, member, wanted.condition, wanted.action);
+    END LOOP;
+  END LOOP;
 END
 $guard$;
 
@@ -284,7 +348,9 @@ BEGIN
     'holdfast_table_tree(regclass)',
     'holdfast_drop_trigger(regclass, text)',
     'holdfast_require_guard(regclass, text)',
-    'holdfast_unrequire_guard(regclass)'
+    'holdfast_unrequire_guard(regclass)',
+    'holdfast_require_row_token()',
+    'holdfast_exclude_tokens_from_migrations(holdfast_tokens)'
   ] LOOP
     EXECUTE format('ALTER FUNCTION %s OWNER TO %s', added, guard_owner);
   END LOOP;
@@ -296,3 +362,22 @@ $guard$;
 
 -- Even a direct UPDATE cannot lower a recorded token.
 SELECT holdfast_guard_table('holdfast_tokens');
+
+-- A table that an earlier release has guarded lacks the triggers that require a token in each UPDATE.
+DO $guard$
+DECLARE
+  guarded regclass;
+BEGIN
+  FOR guarded IN
+    SELECT tgrelid FROM pg_trigger
+    WHERE tgfoid = 'holdfast_refuse_stale_row()'::regprocedure AND tgparentid = 0
+    ORDER BY tgrelid
+  LOOP
+    PERFORM holdfast_guard_table(guarded);
+  END LOOP;
+EXCEPTION WHEN insufficient_privilege THEN
+  RAISE EXCEPTION 'cannot make % reject an UPDATE without a token (%): install the guard once as a role that also owns '
+      'that table, or as a superuser', guarded, SQLERRM
+    USING ERRCODE = 'insufficient_privilege';
+END
+$guard$;

@@ -24,11 +24,18 @@ export interface MigratedDatabase {
 
 type Generator = (t: Test, database: MigratedDatabase, setting: string) => Promise<void>
 
-/** Tests that the setting keeps the tokens, and that the generator drops them without it. */
+interface Exclusion {
+  readonly generator: Generator
+  readonly setting: string
+  /** Whether the database rejects the migration that lacks the setting. Otherwise that migration drops the table. */
+  readonly isStopped: boolean
+}
+
+/** Tests that the setting keeps the tokens, and that a former holder cannot pass without it either. */
 export async function testExclusion(
   t: Test,
   database: MigratedDatabase,
-  { generator, setting }: { generator: Generator; setting: string },
+  { generator, setting, isStopped }: Exclusion,
 ): Promise<void> {
   async function migrate(setting: string): Promise<void> {
     await database.reset()
@@ -41,10 +48,15 @@ export async function testExclusion(
   await t.rejects(database.guard(33), /is stale/)
   await t.resolves(database.guard(34))
 
+  if (isStopped) {
+    await t.rejects(migrate(''), /other objects depend on it/, 'without the setting, the migration fails')
+    await database.install()
+    await t.rejects(database.guard(33), /is stale/)
+    return
+  }
   await migrate('')
-  await t.rejects(database.guard(34), /holdfast_tokens.* exist/, 'without the setting, the holder fails')
-  await database.install()
-  await t.resolves(database.guard(33), 'and after the next installation, a former holder passes')
+  await t.rejects(database.install(), /holdfast_tokens was dropped/, 'without the setting, the installation fails')
+  await t.rejects(database.guard(33), /holdfast_tokens.* exist/, 'and so does every holder')
 }
 
 export const alembic: Generator = async (t, { dialect, url }, setting) => {

@@ -49,16 +49,16 @@ const database: MigratedDatabase = {
 
 async function followInstallation(t: Test): Promise<void> {
   await t.test('the exclusion keeps Alembic from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: alembic, setting: exclusions.next('include_name') }),
+    testExclusion(t, database, { generator: alembic, setting: exclusions.next('include_name'), isStopped: true }),
   )
   await t.test('the exclusion keeps Drizzle Kit from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: drizzleKit, setting: exclusions.next('tablesFilter') }),
+    testExclusion(t, database, { generator: drizzleKit, setting: exclusions.next('tablesFilter'), isStopped: false }),
   )
   await t.test('the exclusion keeps Prisma 6 from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: prisma6, setting: exclusions.next('externalTables') }),
+    testExclusion(t, database, { generator: prisma6, setting: exclusions.next('externalTables'), isStopped: true }),
   )
   await t.test('the exclusion keeps Prisma 8 from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: prisma8, setting: exclusions.next('@@control') }),
+    testExclusion(t, database, { generator: prisma8, setting: exclusions.next('@@control'), isStopped: true }),
   )
 
   await admin.query('ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC')
@@ -83,19 +83,21 @@ async function followTransactions(t: Test, guard: string): Promise<void> {
     await admin.query(requirement)
   })
 
+  await t.test('a reader cannot write', async (t) => {
+    const readOnly = reference.next('READ ONLY')
+    await t.resolves(transaction(guard, readOnly, 'TABLE orders'))
+    await t.rejects(transaction(guard, readOnly, write), { message: /in a read-only transaction/ })
+  })
+
   await t.test('after the table of tokens was dropped, the stated steps restore the guard', async (t) => {
-    await admin.query('DROP TABLE holdfast_tokens')
+    await admin.query('DROP TABLE holdfast_tokens CASCADE')
+    await t.rejects(database.install(), /was dropped/)
+    await admin.query(reference.next('DROP FUNCTION'))
     await database.install()
     await t.rejects(transaction(guard, write), unguarded)
     await admin.query(requirement)
     await t.resolves(transaction(guard, write))
     await t.rejects(database.guard(33), stale)
-  })
-
-  await t.test('a reader cannot write', async (t) => {
-    const readOnly = reference.next('READ ONLY')
-    await t.resolves(transaction(guard, readOnly, 'TABLE orders'))
-    await t.rejects(transaction(guard, readOnly, write), { message: /in a read-only transaction/ })
   })
 
   await t.test('a migration and a tool can write without the guard', async (t) => {
@@ -118,12 +120,37 @@ async function followAdministration(t: Test, guard: string): Promise<void> {
   })
 
   await t.test('a token in each row rejects a former holder', async (t) => {
-    await admin.query('CREATE TABLE accounts AS SELECT 1 AS id, 100 AS balance')
+    await admin.query('CREATE TABLE accounts (id int PRIMARY KEY, balance int, is_deleted boolean)')
+    await admin.query('INSERT INTO accounts VALUES (1, 100, false)')
     await admin.query(reference.next('holdfast_guard_table'))
     const read = reference.next('RETURNING')
-    t.same((await admin.query(read, [34, 1])).rows, [{ id: 1, balance: 100, fencing_token: '34' }])
+    t.same((await admin.query(read, [34, 1])).rows, [{ id: 1, balance: 100, is_deleted: false, fencing_token: '34' }])
     await t.rejects(admin.query(read, [33, 1]), stale)
+
+    const markDeleted = reference.next('is_deleted')
+    await t.rejects(admin.query(markDeleted, [33, 1]), stale)
+    await admin.query(markDeleted, [34, 1])
+    await t.rejects(admin.query('INSERT INTO accounts VALUES (1, 0, false, 33)'), { code: '23505' })
+
+    const purge = reference.next('DELETE FROM')
+    await admin.query('INSERT INTO accounts VALUES (2, 0, false, 34)')
+    t.equal((await admin.query(purge, [33, 2])).rowCount, 0)
+    t.equal((await admin.query(purge, [34, 2])).rowCount, 1)
   })
+
+  await t.test(
+    'a dump restores the tokens and their protection, into a new database and over the old one',
+    async (t) => {
+      await admin.query('CREATE DATABASE restored')
+      for (const flags of ['', '--clean --if-exists'])
+        await shell(`pg_dump ${flags} | psql --single-transaction -v ON_ERROR_STOP=1 restored`)
+      const inRestored = (command: string): Promise<string> => shell(`PGDATABASE=restored; ${command}`)
+      await t.rejects(inRestored('psql -c "DROP TABLE holdfast_tokens"'), /other objects depend on it/)
+      await t.rejects(inRestored('psql -c "UPDATE accounts SET balance = 0"'), /must set fencing_token/)
+      await inRestored(installation)
+      await t.rejects(inRestored(`psql -c "${guardOf('orders', 33)}"`), /is stale/)
+    },
+  )
 
   await t.test('the privileges suffice, and each is needed where PUBLIC has none', async (t) => {
     const application = await server.connect()

@@ -15,6 +15,7 @@ import { startPgBouncer, startPostgres } from './postgres-server.ts'
 import type { PostgresServer } from './postgres-server.ts'
 import { testRequiredGuard } from './required-guard.ts'
 import { testStallLimits } from './stall-limits.ts'
+import { testTokenProtection } from './token-protection.ts'
 
 t.setTimeout(600_000)
 
@@ -66,7 +67,7 @@ async function testReleases(t: Test, server: PostgresServer): Promise<void> {
   const direct = server.url.replace('holdfast@', 'application@')
   const urls = { directly: direct, 'behind PgBouncer': await startPgBouncer(t, server, 'application') }
 
-  for (const release of ['0.9.0', '1.0.0'].map(releaseOf)) {
+  for (const release of ['0.9.0', '1.0.0', '1.3.0'].map(releaseOf)) {
     const earlier = await guardOf(release)
     const ours = await guardOf(current)
     await admin.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public; CREATE TABLE ledger (n int)')
@@ -99,6 +100,7 @@ for (const version of [13, 18]) {
     const server = await startPostgres(t, { bin: install(t, version) })
     await t.test('tables that require the guard', (t) => testRequiredGuard(t, server))
     await t.test('limits for a stalled holder', (t) => testStallLimits(t, server))
+    await t.test('omitted and dropped tokens', (t) => testTokenProtection(t, server))
     await t.test('earlier releases, for a role that owns nothing', (t) => testReleases(t, server))
   })
 }
