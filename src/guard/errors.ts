@@ -23,11 +23,15 @@ export type GuardErrorCode =
    * transaction itself, so its later writes were not guarded.
    */
   | 'transaction_ended'
+  /** A guarded transaction was started inside another, and would have waited for it. It has written nothing. */
+  | 'nested_transaction'
   /**
    * A PostgreSQL table requires the guard, and the transaction wrote to it without having passed the guard for that
    * table's lock. The write was rejected.
    */
   | 'guard_required'
+  /** The guarded file is on a file system or mount where the guard can lose data. Nothing was done. */
+  | 'unsafe_file_system'
   /** On NFS, the guarded file was replaced without the guard, or restored. Both contents are kept until an operator picks one. */
   | 'file_conflict'
   /** On NFS, the write may or may not have been stored. A guarded read shows the current content. */
@@ -43,7 +47,9 @@ export const statuses: Readonly<Record<GuardErrorCode, number>> = {
   memory_damaged: 500,
   not_committed: 500,
   transaction_ended: 500,
+  nested_transaction: 500,
   guard_required: 500,
+  unsafe_file_system: 500,
   file_conflict: 500,
   outcome_unknown: 500,
 }

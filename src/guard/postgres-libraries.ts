@@ -107,20 +107,19 @@ export function checkoutOf(database: unknown): (() => Promise<PooledConnection>)
   return manager === null || manager.queryRunner !== undefined ? null : () => checkOutRunner(manager, database)
 }
 
-/** Returns the `pg.Pool` that a pool of pg-promise or TypeORM uses, and undefined for other objects. */
-function innerPoolOf(database: unknown): { options?: { max?: number }; waitingCount?: number } | undefined {
-  const manager = entityManagerOf(database)
-  return manager === null ? Object(database).$pool : Object(dataSourceOf(manager)).driver?.master
+/** The subset of a `pg.Pool` that shows how busy it is. */
+export interface DriverPool {
+  readonly options?: { readonly max?: number }
+  readonly totalCount: number
+  readonly idleCount: number
+  readonly waitingCount: number
 }
 
-/** Whether this is a pool of pg-promise or TypeORM that is limited to one connection. */
-export function isPoolOfOne(database: unknown): boolean {
-  return innerPoolOf(database)?.options?.max === 1
-}
-
-/** Whether queries are waiting for a connection of this pool. */
-export function isExhausted(pool: unknown): boolean {
-  return Object(innerPoolOf(pool) ?? pool).waitingCount > 0
+/** Returns the `pg.Pool` behind a pool of `pg`, pg-promise or TypeORM. */
+export function driverPoolOf(pool: unknown): DriverPool {
+  const manager = entityManagerOf(pool)
+  const inner = manager === null ? Object(pool).$pool : Object(dataSourceOf(manager)).driver?.master
+  return inner ?? pool
 }
 
 /** A data source of TypeORM. `guardedTransaction` passes its work the entity manager of a new query runner. */

@@ -5,9 +5,8 @@
 // We ask the server, not the client library, whether a transaction was already open, whether ours is still open after
 // the work, and whether it committed.
 import { randomUUID } from 'node:crypto'
-import { checkFenceOptions, checkMethods, invalidOption } from './arguments.ts'
+import { checkMethods, invalidOption } from './arguments.ts'
 import { GuardError } from './errors.ts'
-import { checkFence } from './fence.ts'
 import type { Fence } from './fence.ts'
 import { guardErrorOf } from './postgres.ts'
 import {
@@ -23,20 +22,23 @@ import { transactionControlOf } from './postgres-control.ts'
 import type { TransactionControl } from './postgres-control.ts'
 import { gateConnection } from './postgres-gate.ts'
 import type { GatedConnection } from './postgres-gate.ts'
-import { adaptQuery, checkoutOf, isExhausted, isKnownConnection, isPoolOfOne, queriesOf } from './postgres-libraries.ts'
+import { adaptQuery, checkoutOf, driverPoolOf, isKnownConnection, queriesOf } from './postgres-libraries.ts'
 import type { PooledConnection, PostgresDatabase, TypeOrmDataSource } from './postgres-libraries.ts'
+import {
+  checkPool,
+  checkRowLocks,
+  checkStarvation,
+  createScope,
+  enterScope,
+  installationId,
+  outerScopes,
+  recordPassage,
+  runInScope,
+} from './postgres-nesting.ts'
+import type { Scope, ServerTransaction } from './postgres-nesting.ts'
+import { checkTransactionOptions } from './postgres-options.ts'
+import type { CheckedOptions, GuardedMultiLockTransaction, GuardedTransaction } from './postgres-options.ts'
 
-export interface GuardedTransaction extends Fence {
-  /**
-   * The server aborts the transaction if the client sends no statement, reads no results or is unreachable for this many
-   * milliseconds. Otherwise a former holder paused mid-transaction would block the next holder. 0 disables it. Default:
-   * 10,000. Unread results and lost hosts are detected only over TCP, and with a Linux server. A holder that is paused
-   * inside a batch, a `COPY`, a cursor or a statement of several megabytes is not detected.
-   */
-  readonly idleMs?: number | undefined
-}
-
-const idleMaxMs = 2_147_483_647
 const keepaliveMaxSeconds = 32_767
 
 /**
@@ -45,6 +47,12 @@ const keepaliveMaxSeconds = 32_767
  * one. `work` must send all its queries through the connection that it receives, and must not use BEGIN, COMMIT or
  * ROLLBACK. TypeORM's `save` and `remove`, and the nested transactions of TypeORM and pg-promise, stay inside the
  * transaction.
+ *
+ * For a multi-lock, pass its group or `{ locks }` as the options. The guard then checks every lock.
+ *
+ * A call inside another guarded transaction rejects with `nested_transaction` if it would wait for that one, for a resource
+ * or for a connection of the pool. It still follows outer work that ends without being idle for half a second. Parallel
+ * calls take turns.
  *
  * Once the transaction ends, the object that `work` received rejects statements with `transaction_ended`. That does not
  * cover a driver's client inside it, or the methods of your own wrapper other than `query`. The object can be a proxy, so do
@@ -66,7 +74,7 @@ const keepaliveMaxSeconds = 32_767
  */
 export async function guardedTransaction<Client extends PostgresQueries, Result>(
   database: PostgresPool<Client> | TypeOrmDataSource<Client> | Client,
-  options: GuardedTransaction,
+  options: GuardedTransaction | GuardedMultiLockTransaction,
   work: (client: Client) => Promise<Result>,
 ): Promise<Result> {
   if (adaptQuery(database) !== null) {
@@ -75,24 +83,29 @@ export async function guardedTransaction<Client extends PostgresQueries, Result>
     throw new GuardError('invalid_option', why)
   }
   checkMethods('client', database, ['query'])
-  const checked = checkedOptions(options)
+  const checked = checkTransactionOptions(options)
   if (typeof work !== 'function') throw invalidOption('work', 'must be a function', work)
   const checkOut = checkoutOf(database)
-  if (checkOut === null) return runTransaction(database as Client, { options: checked, work, isPooled: false })
-  if (work.length === 0 && isPoolOfOne(database)) {
-    // Such work can reach the connection only through the pool, so taking it from there would block the work.
-    warnOfSharedConnection(database)
-    return runTransaction(database as Client, { options: checked, work, isPooled: false })
-  }
+  const pool = checkOut === null ? null : driverPoolOf(database)
+  const scope = createScope({ fences: checked.fences, owner: 'guard', pool })
+  const guarded = { options: checked, scope, outers: outerScopes(), work }
+  if (checkOut === null) return runTransaction(database as Client, guarded)
   if (work.length === 0) {
     const why = 'work: must take the connection as its parameter, because queries through the pool are not guarded'
     throw new GuardError('invalid_option', why)
   }
-  return withPooledConnection(database, await checkOut(), { options: checked, work })
+  await checkPool(scope, guarded.outers)
+  return withPooledConnection(await checkOut(), guarded)
 }
 
-interface GuardedWork<Client, Result> {
-  readonly options: GuardedTransaction
+interface TransactionRequest {
+  readonly options: CheckedOptions
+  readonly scope: Scope
+  /** The transactions that enclose the call. */
+  readonly outers: readonly Scope[]
+}
+
+interface GuardedWork<Client, Result> extends TransactionRequest {
   readonly work: (client: Client) => Promise<Result>
 }
 
@@ -103,13 +116,12 @@ const idleTimeoutState = '25P03'
  * until the server ends the idle transaction. Releasing the dead connection at that moment lets the work end.
  */
 async function withPooledConnection<Client extends PostgresQueries, Result>(
-  pool: unknown,
   connection: PooledConnection,
-  { options, work }: GuardedWork<Client, Result>,
+  guarded: GuardedWork<Client, Result>,
 ): Promise<Result> {
+  const { scope, work } = guarded
   let released: Promise<unknown> | undefined
   const release = (destroy: boolean) => (released ??= (async () => connection.release(destroy))())
-  let wasStarved = false
   let hasWorkSucceeded = false
   const use = async (client: Client): Promise<Result> => {
     const result = await work(client)
@@ -117,11 +129,12 @@ async function withPooledConnection<Client extends PostgresQueries, Result>(
     return result
   }
   const session = new SessionWatch(connection.driverClient, (error) => {
-    wasStarved = errorWithState(idleTimeoutState, error) !== null && isExhausted(pool)
+    const isExhausted = (scope.pool?.waitingCount ?? 0) > 0
+    scope.wasStarved = errorWithState(idleTimeoutState, error) !== null && isExhausted
     release(true).catch(() => {})
   })
   try {
-    const running = runTransaction(connection.client as Client, { options, work: use, isPooled: true })
+    const running = runTransaction(connection.client as Client, { ...guarded, work: use })
     const result = await running.finally(() => session.stop())
     await release(false)
     return result
@@ -130,7 +143,7 @@ async function withPooledConnection<Client extends PostgresQueries, Result>(
     await release(true)
     // TypeORM and pg-promise report only that the connection is gone.
     const hasIdledOut = hasWorkSucceeded && errorWithState(idleTimeoutState, session.end) !== null
-    if (!wasStarved) throw hasIdledOut ? session.end : error
+    if (!scope.wasStarved) throw hasIdledOut ? session.end : error
     if (hasWorkSucceeded)
       throw Object.assign(new Error(exhaustedPoolText, { cause: error }), { code: idleTimeoutState })
     // The work has failed with an error of its own, which its caller may depend on.
@@ -144,35 +157,26 @@ const exhaustedPoolText =
   'waited for a query through the pool, that query has since run without the guard, and may have committed: let the ' +
   'work use only the connection that it receives'
 
-const warnedPools = new WeakSet<object>()
-
-function warnOfSharedConnection(pool: object): void {
-  if (warnedPools.has(pool)) return
-  warnedPools.add(pool)
-  process.emitWarning(
-    'guardedTransaction uses a pool of size one as a connection, so a rollback can undo unrelated writes, and writes ' +
-      'after a reconnect, a `save` or a nested transaction are not guarded: let the work take the connection as its parameter, and use only that',
-    'HoldfastWarning',
-  )
-}
-
 async function runTransaction<Client extends PostgresQueries, Result>(
   client: Client,
-  { options, work, isPooled }: GuardedWork<Client, Result> & { readonly isPooled: boolean },
+  guarded: GuardedWork<Client, Result>,
 ): Promise<Result> {
-  const { idleMs = 10_000, ...fence } = options
+  const { options, scope, outers, work } = guarded
+  const [fence] = options.fences
+  checkStarvation(scope, outers)
   const session = new SessionWatch(client)
   try {
-    const { id, control, transaction } = await begin(client, fence, idleMs)
-    const gated = gateConnection(client, { transaction, fence, isPooled })
+    const { passed, control, transaction } = await begin(client, guarded)
+    recordPassage(scope, passed, outers)
+    const gated = gateConnection(client, { transaction, fence, isPooled: scope.pool !== null })
     let result: Result
     try {
-      result = await work(gated.client as Client)
+      result = await runInScope(scope, () => work(gated.client as Client))
     } catch (error) {
       await gated.close(() => rollBack(control))
       throw guardErrorOf(error, fence)
     }
-    await commit(client, fence, { id, control, gated }).catch((error: unknown) => {
+    await commit(client, fence, { id: passed.id, control, gated }).catch((error: unknown) => {
       throw session.end ?? error
     })
     return result
@@ -187,37 +191,35 @@ async function runTransaction<Client extends PostgresQueries, Result>(
  * that runs one statement with parameters such as `$1` and `$2`.
  *
  * Rejects with `token_stale` if a higher token was seen for the resource, and with `invalid_option` if no transaction
- * is open. Unless `idleMs` is given, the server's own timeouts apply.
+ * is open. Unless `idleMs` is given, the server's own timeouts apply. Multi-locks and nested transactions are handled as in
+ * `guardedTransaction`. The transaction encloses the rest of the function that makes this call.
  *
  * The library ends the transaction, so the guard can neither reject later statements nor begin again after 40001.
  */
 export async function guardOpenTransaction(
   queries: PostgresDatabase | PostgresQueries['query'],
-  options: GuardedTransaction,
+  options: GuardedTransaction | GuardedMultiLockTransaction,
 ): Promise<void> {
   // A transaction of postgres.js is a function too.
   const isQueryFunction = typeof queries === 'function' && !('query' in queries) && adaptQuery(queries) === null
   const transaction = queriesOf('queries', isQueryFunction ? { query: queries } : queries)
-  const { idleMs, ...fence } = checkedOptions(options)
+  const { fences, idleMs } = checkTransactionOptions(options)
+  const scope = createScope({ fences, owner: 'library', pool: null })
+  const outers = outerScopes()
+  enterScope(scope)
   const mark = randomUUID()
   await markTransaction(transaction, mark)
-  const guarded = await callGuard(transaction, { fence, idleMs, mark, onlyIf: isMarkedOpen })
-  if (guarded !== null) return
-  const why = 'no transaction is open on this connection: pass the transaction object of your database library'
-  throw new GuardError('invalid_option', why)
-}
-
-function checkedOptions(options: GuardedTransaction): GuardedTransaction {
-  checkFenceOptions(options, ['idleMs'])
-  checkFence(options)
-  const { resource, token, idleMs } = options
-  if (idleMs === undefined) return { resource, token }
-  if (typeof idleMs === 'number' && idleMs >= 0 && idleMs <= idleMaxMs) return { resource, token, idleMs }
-  throw invalidOption('idleMs', `must be a number of milliseconds from 0 to ${idleMaxMs}`, idleMs)
+  await checkRowLocks(transaction, scope, outers)
+  const passed = await callGuard(transaction, { fences, idleMs, mark, onlyIf: isMarkedOpen })
+  if (passed === null) {
+    const why = 'no transaction is open on this connection: pass the transaction object of your database library'
+    throw new GuardError('invalid_option', why)
+  }
+  recordPassage(scope, passed, outers)
 }
 
 interface OpenTransaction {
-  readonly id: string
+  readonly passed: ServerTransaction
   readonly control: TransactionControl
   /** The library's object for the transaction. */
   readonly transaction: PostgresQueries
@@ -231,18 +233,23 @@ const attemptsMax = 1000
  * Opens a transaction, and checks the token in it. Under REPEATABLE READ and SERIALIZABLE, the check fails if it has waited
  * for another transaction's commit. The work has not begun then, so it is safe to start over with a new snapshot.
  */
-async function begin(client: PostgresQueries, fence: Fence, idleMs: number): Promise<OpenTransaction> {
+async function begin(
+  client: PostgresQueries,
+  { options, scope, outers }: TransactionRequest,
+): Promise<OpenTransaction> {
+  const { fences, idleMs = 10_000 } = options
   const mark = randomUUID()
   const marking = isKnownConnection(client) ? markTransaction(client, mark) : probeAndMark(client, mark)
   await marking.catch((error: unknown) => {
     throw errorWithState(failedTransactionState, error) !== null ? alreadyOpen(error) : error
   })
+  await checkRowLocks(client, scope, outers)
   // If the marker outlived its statement, the caller already had a transaction open. Another guarded transaction may
   // also have begun concurrently, through another object that wraps the same connection.
   const onlyIf = `NOT (${isMarkedOpen}) AND coalesce(current_setting('holdfast.guarded', true), '') = ''`
   for (let attempt = 1; ; attempt++) {
     try {
-      return await beginOnce(client, { fence, idleMs, mark, onlyIf })
+      return await beginOnce(client, { fences, idleMs, mark, onlyIf })
     } catch (error) {
       if (attempt === attemptsMax || errorWithState(serializationFailureState, error) === null) throw error
     }
@@ -253,13 +260,13 @@ async function beginOnce(client: PostgresQueries, call: GuardCall): Promise<Open
   const control = transactionControlOf(client)
   const transaction = await control.begin(call.mark)
   if (transaction === null) throw alreadyOpen()
-  const id = await callGuard(client, call).catch(async (error: unknown) => {
+  const passed = await callGuard(client, call).catch(async (error: unknown) => {
     await rollBack(control)
     throw error
   })
   // A transaction was already open, so our BEGIN only caused a warning. It is not ours, so do not roll it back.
-  if (id === null) throw alreadyOpen()
-  return { id, control, transaction }
+  if (passed === null) throw alreadyOpen()
+  return { passed, control, transaction }
 }
 
 const failedTransactionState = '25P02'
@@ -271,16 +278,16 @@ function alreadyOpen(cause?: unknown): GuardError {
   return new GuardError('invalid_option', why, { cause })
 }
 
-interface GuardCall {
-  readonly fence: Fence
-  readonly idleMs: number | undefined
+interface GuardCall extends CheckedOptions {
   readonly mark: string
   /** An SQL condition. If it is false, the guard function is not called. */
   readonly onlyIf: string
 }
 
-/** Calls `holdfast_guard` and returns the transaction id, or null if `onlyIf` is false. */
-async function callGuard(queries: PostgresQueries, { fence, idleMs, mark, onlyIf }: GuardCall): Promise<string | null> {
+/** Calls `holdfast_guard` for each fence. Returns null if `onlyIf` is false. */
+async function callGuard(queries: PostgresQueries, call: GuardCall): Promise<ServerTransaction | null> {
+  const { idleMs, mark, onlyIf } = call
+  const [fence, ...others] = call.fences
   const { resource, token } = fence
   const wanted = [
     "set_config('holdfast.guarded', 'yes', true)",
@@ -288,12 +295,22 @@ async function callGuard(queries: PostgresQueries, { fence, idleMs, mark, onlyIf
     // Prisma rejects a column of type void.
     'holdfast_guard($2, $3)::text',
     'pg_current_xact_id()::text AS transaction',
+    `${installationId} AS installation`,
   ]
   const text = `SELECT ${wanted.join(', ')} WHERE ${onlyIf}`
   const row = await queryRow(queries, text, [mark, resource, token]).catch((error: unknown) => {
     throw guardErrorOf(error, fence)
   })
-  return row === null ? null : String(row['transaction'])
+  if (row === null) return null
+  // Each fence has its own statement, so that an error names the lock that is stale.
+  for (const other of others) {
+    await queryRow(queries, 'SELECT holdfast_guard($1, $2)::text', [other.resource, other.token]).catch(
+      (error: unknown) => {
+        throw guardErrorOf(error, other)
+      },
+    )
+  }
+  return { installation: String(row['installation']), id: String(row['transaction']) }
 }
 
 /**
@@ -314,7 +331,11 @@ function stallLimits(idleMs: number): string[] {
 async function commit(
   client: PostgresQueries,
   fence: Fence,
-  { id, control, gated }: Pick<OpenTransaction, 'id' | 'control'> & { readonly gated: GatedConnection },
+  {
+    id,
+    control,
+    gated,
+  }: { readonly id: string; readonly control: TransactionControl; readonly gated: GatedConnection },
 ): Promise<void> {
   const details = { resource: fence.resource, token: fence.token }
   const failed = (cause?: unknown): GuardError => {

@@ -24,7 +24,6 @@ export const programTests: ByPageAndLanguage = {
   },
   'guides/fencing/mongodb.md': { js: 'test/guards-real/mongodb.release.test.ts' },
   'guides/fencing/multi-locks.md': {
-    js: multiLocks,
     go: multiLocks,
     java: multiLocks,
     sql: multiLocks,

@@ -1,5 +1,6 @@
 // Tests the guard with libraries built on `pg`. The guard must detect whether it got a pool, a connection or a
 // transaction.
+import { AsyncResource } from 'node:async_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -146,21 +147,10 @@ for (const [name, given] of Object.entries(smallPools)) {
     await t.rejects(paused, { code: '25P03' })
   })
 
-  t.test(`work without a parameter can use ${name} as its connection, and gets one warning`, async (t) => {
-    const warnings = t.capture(process, 'emitWarning')
-    const by = (token: number, work: () => Promise<unknown>) =>
-      guardedTransaction(given, { resource: `all of ${name}`, token }, work)
-    await by(34, () => given.query(insert(1)))
-    await t.rejects(
-      by(33, () => given.query(insert(2))),
-      { code: 'token_stale' },
-    )
-    await t.rejects(
-      by(34, () => given.query(insert(3)).then(() => Promise.reject(new Error('the work failed')))),
-      /the work failed/,
-    )
-    t.same(await stored(), [1])
-    t.match(warnings.args(), [[/take the connection as its parameter/, 'HoldfastWarning']])
+  t.test(`work without a parameter cannot share ${name} with other callers`, async (t) => {
+    const sharing = guardedTransaction(given, { resource: name, token: 37 }, () => given.query(insert(1)))
+    await t.rejects(sharing, { code: 'invalid_option', message: /must take the connection/ })
+    t.same(await stored(), [])
   })
 }
 
@@ -305,8 +295,10 @@ for (const isolationLevel of ['REPEATABLE READ', 'SERIALIZABLE'] as const) {
           ])
           await client.query(insert(id))
         })
+      // The binding keeps these transactions parallel to the next one, instead of nested in it.
+      const startWrites = AsyncResource.bind(() => ids.map(write))
       const writes = await guardedTransaction(pool, inside, async (_client) => {
-        const waiting = ids.map(write)
+        const waiting = startWrites()
         await untilOneWaits(admin)
         return waiting
       })

@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks'
 import t from 'tap'
 import { guardedTransaction, installPostgresGuard, isGuardError, postgresTokens } from '../../src/guard/index.ts'
 import { keepsHighestTokens } from '../guard/tokens-conformance.ts'
@@ -129,13 +130,17 @@ for (const level of ['REPEATABLE READ', 'SERIALIZABLE']) {
       await guardedTransaction(one, { resource, token: 1 }, async () => {})
       await other.query(`SET default_transaction_isolation = '${level}'`)
       let late: Promise<unknown> = Promise.resolve()
-      await guardedTransaction(one, { resource, token: first }, async () => {
+      // The binding keeps this transaction parallel to the next one, instead of nested in it.
+      const startLate = AsyncResource.bind(() => {
         late = guardedTransaction(other, { resource, token: second }, async () => {
           const { rows } = await other.query('SELECT token::int FROM journal WHERE resource = $1', [resource])
           await other.query(write, [resource, second])
           return rows
         })
         late.catch(() => {})
+      })
+      await guardedTransaction(one, { resource, token: first }, async () => {
+        startLate()
         await untilOneWaits(admin)
         await one.query(write, [resource, first])
       })

@@ -4,23 +4,21 @@ import { execFile } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import type pg from 'pg'
 import t from 'tap'
 import type { Test } from 'tap'
 import { LockClient } from '../../../src/client/index.ts'
-import type { Lock } from '../../../src/client/index.ts'
 import { guardedTransaction } from '../../../src/guard/index.ts'
 import type { PostgresQueries } from '../../../src/guard/index.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
 import { build } from '../../go/go.ts'
 import { compile, quickStart } from '../../java/java.ts'
 import { pythonEnvironment, pythons } from '../../python/python.ts'
-import { compiled, root } from '../../support/compiled.ts'
+import { root } from '../../support/compiled.ts'
 import { pathWithCli } from '../../support/docs/pages.ts'
 import { printedCode } from '../../support/docs/printed.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
-import { importCode, replaceIn } from '../copied-code.ts'
+import { replaceIn } from '../copied-code.ts'
 import { pythonWithDrivers } from '../drivers.ts'
 import { mysqlRecipeCode } from '../mysql-recipe.ts'
 import { startMysql } from '../mysql-server.ts'
@@ -55,7 +53,7 @@ await admin.query(`
 type OpenHolder = (t: Test) => Promise<Holder>
 
 function recipe(heading: string, language: string): string {
-  return printedCode({ page: 'docs/guides/fencing/multi-locks.md', heading, language }).replace(/\b30(s|_000)/, '4$1')
+  return printedCode({ page: 'docs/guides/fencing/multi-locks.md', heading, language }).replace(/\b30s/, '4s')
 }
 
 function source(file: string, marker: string, code: string): string {
@@ -95,13 +93,6 @@ function program(command: readonly string[]): OpenHolder {
 
 const python = (kind: string): OpenHolder => program([pythons.oldest, join(programs, 'holder.py'), kind])
 
-const guardModule = pathToFileURL(compiled('src/guard/index.js')).href
-const { multiLockTransaction } = (await importCode(
-  replaceIn(recipe('Node.js', 'js'), 'holdfast/guard', guardModule),
-)) as {
-  multiLockTransaction: (pool: pg.Pool, locks: readonly Lock[], work: (tx: pg.PoolClient) => unknown) => Promise<void>
-}
-
 const node: OpenHolder = async (t) => {
   const { relay, url } = await openRelay(t)
   const pool = openPool(t, url)
@@ -112,7 +103,7 @@ const node: OpenHolder = async (t) => {
     const names = resource.split(',')
     const group = await client.acquireAll(names, { ttlMs })
     try {
-      await multiLockTransaction(pool, group.locks, (tx) => addTo(names.at(-1) ?? '', amount, tx))
+      await guardedTransaction(pool, { ...group, idleMs: 4000 }, (tx) => addTo(names.at(-1) ?? '', amount, tx))
     } finally {
       await group.release().catch((error: { code?: string }) => {
         if (error.code !== 'lock_lost') throw error
@@ -222,15 +213,6 @@ await t.test("Python's guard fences a leader, a partition and a run", (t) =>
 await t.test('the recipes for PostgreSQL fence every lock of a multi-lock', async (t) =>
   judgeMultiLocks(t, { 'Node.js': node, Go: await go(), Java: await java(), shell }),
 )
-
-await t.test('in Node.js, the cause of the error names the stale lock', async (t) => {
-  const client = cluster.client()
-  const guard = (locks: readonly Lock[]) => multiLockTransaction(admin, locks, () => {})
-  const formerLocks = await client.withLocks(['a', 'b'], { ttlMs }, ({ locks }) => locks)
-  await client.withLocks(['b'], { ttlMs }, ({ locks }) => guard(locks))
-  const error = await guard(formerLocks).catch((thrown: unknown) => thrown)
-  t.match(error, { code: 'token_stale', details: { resource: 'a' }, cause: { details: { resource: 'b' } } })
-})
 
 await t.test('the recipe for MySQL fences every lock of a multi-lock', async (t) => {
   const server = await startMysql(t, 'mariadb')
