@@ -4,17 +4,29 @@ It uses the same table and functions as `holdfast/guard` for Node.js, so program
 resource. It works with the connections of psycopg, psycopg2, asyncpg, Django and SQLAlchemy, and imports none of them.
 """
 
+import asyncio
 import contextlib
 import inspect
+import itertools
 import math
 import re
 from collections.abc import Iterator, Mapping
 from importlib import resources
+from time import sleep
 from typing import Any
 
 from ._clock import Duration, seconds
 from ._core import BaseLock
 from ._errors import GuardRequired, HoldfastError, StaleToken
+from ._nesting import (
+    IDENTITY_COLUMN,
+    POLL_SECONDS,
+    POLLS_MAX,
+    REFRESH_ACTIVITY,
+    OuterTransaction,
+    find_outer_transactions,
+    remember,
+)
 from ._request import open_requests
 
 __all__ = ["guard_errors", "guard_sql", "guard_transaction", "guard_transaction_async"]
@@ -43,6 +55,10 @@ def guard_transaction(
     connection before you leave the transaction, also when one of them fails. Commit even if you only read, because a
     rollback discards the token.
 
+    Raises HoldfastError with the code `nested_transaction` if the call would wait for an outer transaction: one that
+    this thread or task has guarded, or that its parent had guarded before starting it. The call proceeds if that
+    transaction commits without being idle for half a second. Parallel transactions take turns.
+
     Args:
         connection: A DB-API or Django connection, or a SQLAlchemy connection or session.
         lock: An exclusive lock, whose token is checked under its name. For a multi-lock, every lock is checked, in the
@@ -54,12 +70,16 @@ def guard_transaction(
             paused holder would block the next one. A pause inside `executemany`, `COPY` or a statement of several
             megabytes is not detected. None keeps the server's settings.
     """
-    statement = _guard_statement(lock, resource, token, idle_timeout)
+    statement, tokens = _guard_statement(lock, resource, token, idle_timeout)
     if inspect.iscoroutinefunction(getattr(connection, "execute", None)):
         raise TypeError("this connection is asynchronous: await guard_transaction_async instead")
     with guard_errors():
         _fetch_row(connection, _MARK_TRANSACTION)
-        _require_transaction(_fetch_row(connection, statement))
+        for outer in find_outer_transactions(tokens):
+            _reject_nesting(connection, outer)
+        row = _fetch_row(connection, statement)
+    _require_transaction(row)
+    remember(row, tokens, _unwrap_session(connection))
 
 
 async def guard_transaction_async(
@@ -71,10 +91,15 @@ async def guard_transaction_async(
     idle_timeout: Duration | None = 10,
 ) -> None:
     """Like `guard_transaction`, for an asynchronous connection of psycopg, asyncpg or SQLAlchemy, or its session."""
-    statement = _guard_statement(lock, resource, token, idle_timeout)
+    statement, tokens = _guard_statement(lock, resource, token, idle_timeout)
     with guard_errors():
         await _fetch_row_async(connection, _MARK_TRANSACTION)
-        _require_transaction(await _fetch_row_async(connection, statement))
+        for outer in find_outer_transactions(tokens):
+            await _reject_nesting_async(connection, outer)
+        row = await _fetch_row_async(connection, statement)
+    _require_transaction(row)
+    is_session = hasattr(connection, "sync_session")
+    remember(row, tokens, await connection.run_sync(_unwrap_session) if is_session else connection)
 
 
 @contextlib.contextmanager
@@ -102,17 +127,50 @@ def _message(pattern: str, error: object) -> str:
     return found[0] if found else str(error)
 
 
-def _guard_statement(lock: BaseLock | None, resource: str | None, token: int | None, idle: Duration | None) -> str:
-    fences = [(resource, token)] if lock is None else _fences_of(lock, resource, token)
+def _reject_nesting(connection: Any, outer: OuterTransaction) -> None:
+    if _fetch_row(connection, outer.select_if("in progress")) is None:
+        return
+    for poll in itertools.count(1):
+        sleep(POLL_SECONDS)
+        _fetch_row(connection, REFRESH_ACTIVITY)
+        is_busy = poll < POLLS_MAX or _fetch_row(connection, outer.select_if_busy()) is not None
+        # A rollback does not count, because it may be the idle timeout's.
+        if _fetch_row(connection, outer.select_if("committed")) is not None:
+            return
+        if not is_busy:
+            raise outer.nested_error()
+
+
+async def _reject_nesting_async(connection: Any, outer: OuterTransaction) -> None:
+    if await _fetch_row_async(connection, outer.select_if("in progress")) is None:
+        return
+    for poll in itertools.count(1):
+        await asyncio.sleep(POLL_SECONDS)
+        await _fetch_row_async(connection, REFRESH_ACTIVITY)
+        is_busy = poll < POLLS_MAX or await _fetch_row_async(connection, outer.select_if_busy()) is not None
+        if await _fetch_row_async(connection, outer.select_if("committed")) is not None:
+            return
+        if not is_busy:
+            raise outer.nested_error()
+
+
+def _guard_statement(
+    lock: BaseLock | None, resource: str | None, token: int | None, idle: Duration | None
+) -> tuple[str, dict[str, int]]:
+    """Returns the statement that calls the guard, and the holder's token for each resource that it locks."""
+    given = [(resource, token)] if lock is None else _fences_of(lock, resource, token)
+    tokens = dict(_checked_fence(*fence) for fence in given)
     # The server makes the calls from left to right.
-    calls = [_guard_call(*fence) for fence in fences]
+    calls = [f"holdfast_guard({_text_literal(name)}, {own})" for name, own in tokens.items()]
     if resource is not None and token is not None:
         own_token = _find_own_token(lock, resource, token)
         if own_token is not None:
             calls = [_first_token_call(resource, first_token=token, own_token=own_token)]
+            tokens[resource] = own_token
     if idle is not None:
         calls = _stall_limits(math.ceil(seconds("idle_timeout", idle) * 1000)) + calls
-    return f"SELECT {', '.join(calls)} WHERE current_setting('holdfast.in_transaction', true) = 'yes'"
+    columns = ", ".join([IDENTITY_COLUMN, *calls])
+    return f"SELECT {columns} WHERE current_setting('holdfast.in_transaction', true) = 'yes'", tokens
 
 
 def _fences_of(lock: BaseLock, resource: str | None, token: int | None) -> list[tuple[str, int]]:
@@ -138,12 +196,12 @@ def _multi_lock_tokens(lock: BaseLock) -> dict[str, int]:
     return dict(tokens) if isinstance(tokens, Mapping) and len(tokens) > 1 else {}
 
 
-def _guard_call(resource: str | None, token: int | None) -> str:
+def _checked_fence(resource: str | None, token: int | None) -> tuple[str, int]:
     if not isinstance(resource, str) or not resource:
         raise ValueError(f"resource must be the name of the lock, not {resource!r}")
     if type(token) is not int or not 0 < token < 2**53:
         raise ValueError(f"token must be an integer from 1 to 2**53 - 1, not {token!r}")
-    return f"holdfast_guard({_text_literal(resource)}, {token})"
+    return resource, token
 
 
 def _find_own_token(lock: BaseLock | None, resource: str, token: int) -> int | None:
@@ -179,9 +237,13 @@ def _stall_limits(timeout_ms: int) -> list[str]:
     return [f"set_config('{name}', '{value}', true)" for name, value in settings.items()]
 
 
+def _unwrap_session(connection: Any) -> Any:
+    """Returns the connection of a SQLAlchemy session's transaction, and any other object unchanged."""
+    return connection.connection() if hasattr(connection, "get_bind") else connection
+
+
 def _fetch_row(connection: Any, statement: str) -> object:
-    if hasattr(connection, "get_bind"):  # A SQLAlchemy session.
-        connection = connection.connection()
+    connection = _unwrap_session(connection)
     if hasattr(connection, "exec_driver_sql"):  # A SQLAlchemy connection.
         return connection.exec_driver_sql(statement).first()
     if not hasattr(connection, "cursor"):
