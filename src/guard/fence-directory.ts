@@ -91,21 +91,21 @@ export async function listEntries({ fileSystem, fence }: Omit<FenceAccess, 'toke
 }
 
 /**
- * Removes the attempts of lower tokens and of exited processes, and then the lower marks. The order matters, because a
- * process that can still act must see the marks.
+ * Removes the attempts and turns of lower tokens and of exited processes, and then the lower marks. The order matters,
+ * because a process that can still act must see the marks.
  */
 export async function removeSuperseded(
   { fileSystem, fence, token }: FenceAccess,
-  { attempts, marks }: FenceEntries,
+  { attempts, turns, marks }: FenceEntries,
 ): Promise<void> {
   const superseded = [
-    ...attempts.filter((one) => one.token < token || (one.token === token && isAbandoned(one))),
+    ...[...attempts, ...turns].filter((one) => one.token < token || (one.token === token && isAbandoned(one))),
     ...marks.filter((mark) => mark.token < token),
   ]
   for (const { name } of superseded) await fileSystem.remove(join(fence, name))
 }
 
-function isAbandoned({ process }: Attempt): boolean {
+function isAbandoned({ process }: Pick<Attempt, 'process'>): boolean {
   return process !== null && hasExited(process)
 }
 

@@ -1,4 +1,4 @@
-// The names of the files in a fence directory. fence-directory.ts and nfs-protocol.ts explain what each one is for.
+// The names of the files in a fence directory. fence-directory.ts, nfs-protocol.ts and file-turns.ts explain them.
 //
 //   token-TOKEN                                       a mark
 //   write-TOKEN-RANDOM-PROCESS                        an attempt on a local disk
@@ -6,6 +6,7 @@
 //   write-TOKEN-version-SEQUENCE-RANDOM[-HISTORY]     a version
 //   write-TOKEN-original-RANDOM-FINGERPRINT           an original
 //   write-receipt-VERSION-FINGERPRINT                 a receipt
+//   turn-TOKEN-RANDOM-PROCESS                         a turn
 //   nfs                                               the NFS marker
 //
 // VERSION is the TOKEN-SEQUENCE-RANDOM of a version. LABEL is `link-VERSION` if the attempt publishes that version, and
@@ -62,6 +63,12 @@ export interface Receipt {
   readonly fingerprint: string
 }
 
+export interface Turn {
+  readonly name: string
+  readonly token: number
+  readonly process: string
+}
+
 export interface FenceEntries {
   readonly usesNfs: boolean
   readonly marks: readonly Mark[]
@@ -72,6 +79,7 @@ export interface FenceEntries {
   readonly versions: readonly Version[]
   readonly originals: readonly Original[]
   readonly receipts: readonly Receipt[]
+  readonly turns: readonly Turn[]
 }
 
 /** Ends a history that reaches back to the first write. */
@@ -94,6 +102,7 @@ export function parseEntries(names: readonly string[]): FenceEntries {
     versions,
     originals: names.flatMap((name) => parseOriginal(name) ?? []),
     receipts: names.flatMap((name) => parseReceipt(name) ?? []),
+    turns: names.flatMap((name) => parseTurn(name) ?? []),
   }
 }
 
@@ -115,6 +124,10 @@ export function newAttemptName({ token, pins }: Pick<Attempt, 'token' | 'pins'>,
   if (pins === null) return `write-${digits(token)}-${unique}`
   const label = publishes === undefined ? 'call' : `link-${formatVersionId(publishes)}`
   return `write-${digits(token)}-${label}-${unique}-pins-${pins}`
+}
+
+export function newTurnName(token: number): string {
+  return `turn-${digits(token)}-${randomPart()}-${processIdentity()}`
 }
 
 export function receiptName(version: VersionId, fingerprint: string): string {
@@ -192,6 +205,11 @@ function parseHistory(text: string): Position[] {
 function parseOriginal(name: string): Original | null {
   const [, fingerprint] = /^write-\d{16}-original-[0-9a-f]+-(.+)$/.exec(name) ?? []
   return fingerprint === undefined ? null : { name, fingerprint }
+}
+
+function parseTurn(name: string): Turn | null {
+  const [, token, process = ''] = /^turn-(\d{16})-[0-9a-f]+-([0-9a-f]+\.\d+)$/.exec(name) ?? []
+  return token === undefined ? null : { name, token: Number(token), process }
 }
 
 function parseReceipt(name: string): Receipt | null {

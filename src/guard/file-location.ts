@@ -1,30 +1,40 @@
 // Finds a guarded file's real path and its fence directory, and whether it needs the protocol for NFS.
 import { readlink, realpath } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
+import { GuardError } from './errors.ts'
 import { listEntries } from './fence-directory.ts'
 import type { LocatedFile } from './fenced-file.ts'
 import { isFileError, makeDirectory, nullIfMissing, realFileSystem as fileSystem } from './file-system.ts'
-import { checkFileSystem } from './file-system-types.ts'
+import { inspectMount } from './file-system-types.ts'
 
-/** Resolves the path, and creates the fence directory if needed. */
-export async function locateFile(
-  { path, token }: Pick<LocatedFile, 'path' | 'token'>,
-  warn: LocatedFile['warn'],
-): Promise<LocatedFile> {
-  return await locateFence({ path: await resolveRealPath(path), name: path, token, warn })
+export interface FileRequest extends Pick<LocatedFile, 'path' | 'token' | 'warn'> {
+  readonly allowUnsafeFileSystem: boolean
+}
+
+/** Resolves the path, and creates the fence directory if needed. Throws `unsafe_file_system`. */
+export async function locateFile(file: FileRequest): Promise<LocatedFile> {
+  return await locateFence({ ...file, path: await resolveRealPath(file.path), name: file.path })
 }
 
 /**
  * Creates the fence directory of a real path if needed. The directory's entry must be durable before it gets a mark; if
  * it already has one, the process that created the mark has synced the entry.
  */
-export async function locateFence(file: Pick<LocatedFile, 'path' | 'name' | 'token' | 'warn'>): Promise<LocatedFile> {
+export async function locateFence({
+  allowUnsafeFileSystem,
+  ...file
+}: FileRequest & Pick<LocatedFile, 'name'>): Promise<LocatedFile> {
   const fence = `${file.path}.fence`
   const entries = await listEntries({ fileSystem, fence }).catch(nullIfMissing)
+  const { isNfs, hazard } = await inspectMount(entries === null ? dirname(fence) : fence)
+  if (hazard !== null && !allowUnsafeFileSystem) {
+    const optOut = 'To accept the risk, set allowUnsafeFileSystem, or pass --allow-unsafe-file-system to holdfast file'
+    const details = { resource: file.name, token: file.token }
+    throw new GuardError('unsafe_file_system', `${dirname(fence)} is on ${hazard}. ${optOut}`, { details })
+  }
   if (entries === null) await makeDirectory(fence)
   if (entries === null || entries.highest === null) await fileSystem.sync(dirname(fence))
-  const isOnNfs = await checkFileSystem(fence, file.warn)
-  return { fileSystem, fence, usesNfs: isOnNfs || entries?.usesNfs === true, ...file }
+  return { fileSystem, fence, usesNfs: isNfs || entries?.usesNfs === true, ...file }
 }
 
 /** Resolves symbolic links, so that all names of a file share one fence directory next to its real path. */

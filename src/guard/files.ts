@@ -13,10 +13,16 @@ import { checkFence, checkToken } from './fence.ts'
 import type { HighestTokens, Verdict } from './fence.ts'
 import { admitToken, readWhole, writeFenced } from './fenced-file.ts'
 import { locateFence, locateFile } from './file-location.ts'
+import type { FileRequest } from './file-location.ts'
 
 export interface GuardedFile {
   readonly path: string
   readonly token: number
+  /**
+   * Accepts a file system or mount on which the guard can lose data, such as SMB, FUSE or a `soft` NFS mount. Otherwise
+   * calls there reject with `unsafe_file_system`. SMB and FUSE can lose writes between machines. Default: false.
+   */
+  readonly allowUnsafeFileSystem?: boolean | undefined
 }
 
 /**
@@ -25,11 +31,11 @@ export interface GuardedFile {
  * set them. Symbolic links are followed. On NFS, it can also reject with `file_conflict` or `outcome_unknown`.
  */
 export async function guardedReplace(file: GuardedFile, content: string | Uint8Array): Promise<void> {
-  const path = checkedPath(file)
+  const request = checkedRequest(file)
   if (typeof content !== 'string' && !ArrayBuffer.isView(content)) {
     throw invalidOption('content', 'must be a string or bytes', content)
   }
-  await writeFenced(await locateFile({ path, token: file.token }, emitWarning), content)
+  await writeFenced(await locateFile(request), content)
 }
 
 /**
@@ -38,23 +44,28 @@ export async function guardedReplace(file: GuardedFile, content: string | Uint8A
  * return the latest content, and it can also reject with `file_conflict`.
  */
 export async function guardedRead(file: GuardedFile): Promise<Buffer | null> {
-  return await readWhole(await locateFile({ path: checkedPath(file), token: file.token }, emitWarning))
+  return await readWhole(await locateFile(checkedRequest(file)))
 }
 
 /**
  * Returns a store that keeps the highest tokens in files, for `fastifyFencing` and `expressFencing`. It is durable and
  * shared by all processes of this machine.
  */
-export function fileTokens(options: { readonly folder: string }): HighestTokens {
-  checkOptions(options, ['folder'])
+export function fileTokens(options: {
+  readonly folder: string
+  readonly allowUnsafeFileSystem?: boolean | undefined
+}): HighestTokens {
+  checkOptions(options, ['folder', 'allowUnsafeFileSystem'])
   const folder = pathFrom('folder', options.folder)
+  const allowUnsafeFileSystem = checkedOptOut(options.allowUnsafeFileSystem)
   return {
     admit: async (fence): Promise<Verdict> => {
       checkFence(fence)
       // Hash the resource name, because names may be too long for a file name or differ only in case.
       const name = createHash('sha256').update(fence.resource).digest('hex')
       const path = join(await realpath(folder), name)
-      return await admitToken(await locateFence({ path, name: fence.resource, token: fence.token, warn: emitWarning }))
+      const file = { path, name: fence.resource, token: fence.token, warn: emitWarning, allowUnsafeFileSystem }
+      return await admitToken(await locateFence(file))
     },
   }
 }
@@ -63,11 +74,21 @@ function emitWarning(message: string): void {
   process.emitWarning(message, 'HoldfastWarning')
 }
 
-/** Validates the options and returns the path. Throws `invalid_token` or `invalid_option`. */
-function checkedPath(file: GuardedFile): string {
-  checkFenceOptions(file, ['path'])
+/** Throws `invalid_token` or `invalid_option`. */
+function checkedRequest(file: GuardedFile): FileRequest {
+  checkFenceOptions(file, ['path', 'allowUnsafeFileSystem'])
   checkToken(file.token)
-  return pathFrom('path', file.path)
+  return {
+    path: pathFrom('path', file.path),
+    token: file.token,
+    warn: emitWarning,
+    allowUnsafeFileSystem: checkedOptOut(file.allowUnsafeFileSystem),
+  }
+}
+
+function checkedOptOut(value: unknown = false): boolean {
+  if (typeof value === 'boolean') return value
+  throw invalidOption('allowUnsafeFileSystem', 'must be true or false', value)
 }
 
 function pathFrom(name: string, path: unknown): string {

@@ -1,6 +1,6 @@
 // Identifies a process in the names of its temporary files, so that another process on the same machine can tell when
-// they are abandoned. Only cleanup depends on this. Removing the files of a running process would make its call fail,
-// but could not corrupt the guarded file.
+// they are abandoned. Fencing does not depend on this. Removing the files of a running process would end its turn and make
+// its call fail, but could not corrupt the guarded file.
 import { createHash, randomBytes } from 'node:crypto'
 import { readFileSync, readlinkSync } from 'node:fs'
 import { hostname } from 'node:os'

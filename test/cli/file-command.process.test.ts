@@ -3,7 +3,7 @@
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { holdfast } from '../support/processes/command-line.ts'
+import { holdfast, program } from '../support/processes/command-line.ts'
 import { fileWith, token7, updateWith } from './file-fixtures.ts'
 
 t.setTimeout(120_000)
@@ -50,11 +50,41 @@ t.test('under the protocol for NFS, a command that edits or moves the file does 
   }
 })
 
-t.test('update warns if it empties a file, but not if the file was empty', async (t) => {
+t.test('a command that prints nothing empties a file only with --allow-empty', async (t) => {
   const path = fileWith(t, 'before')
-  t.match(await holdfast(t, updateWith(path, 'true'), token7), { code: 0, err: /is now empty/ })
+  t.match(await holdfast(t, updateWith(path, 'true'), token7), { code: 118, err: /printed nothing.*--allow-empty/ })
+  t.equal(readFileSync(path, 'utf8'), 'before')
+  t.match(await holdfast(t, ['file', 'update', '--allow-empty', path, '--', 'true'], token7), { code: 0, err: /^$/ })
   t.equal(readFileSync(path, 'utf8'), '')
-  t.match(await holdfast(t, updateWith(path, 'true'), token7), { code: 0, err: /^$/ })
+  t.match(await holdfast(t, updateWith(path, 'true'), token7), { code: 0, err: /^$/ }, 'an empty file may stay empty')
+})
+
+t.test('parallel updates with one token take turns', async (t) => {
+  const path = fileWith(t, '')
+  const names = ['a', 'b', 'c', 'd']
+  const updates = names.map((name) => holdfast(t, updateWith(path, `cat; sleep 0.3; echo ${name}`), token7))
+  t.match(await Promise.all(updates), Array(names.length).fill({ code: 0 }))
+  t.same(readFileSync(path, 'utf8').trimEnd().split('\n').toSorted(), names)
+  t.same(readdirSync(`${path}.fence`), ['token-0000000000000007'])
+})
+
+t.test('an update that runs inside another update of the file is rejected, and a read is not', async (t) => {
+  const path = fileWith(t, 'before')
+  const file = `'${process.execPath}' '${program}' file`
+  const script = `${file} read '${path}' && ${file} update '${path}' -- echo inner`
+  t.match(await holdfast(t, updateWith(path, script), token7), { code: 118, err: /runs inside another update/ })
+  t.equal(readFileSync(path, 'utf8'), 'before')
+})
+
+t.test('an unsafe file system needs --allow-unsafe-file-system', async (t) => {
+  const path = fileWith(t, 'before')
+  const preload = join(dirname(path), 'fuse.cjs')
+  writeFileSync(preload, "require('node:fs').promises.statfs = async () => ({ type: 0x65735546n })")
+  const env = { ...token7, NODE_OPTIONS: `--require ${preload}` }
+  const flag = '--allow-unsafe-file-system'
+  t.match(await holdfast(t, updateWith(path, 'echo after'), env), { code: 118, err: new RegExp(`on FUSE.*${flag}`) })
+  t.match(await holdfast(t, ['file', 'update', flag, path, '--', 'echo', 'after'], env), { code: 0, err: /^$/ })
+  t.match(await holdfast(t, ['file', 'read', flag, path], env), { code: 0, out: /^after\n$/ })
 })
 
 t.test('a stale token neither reads nor starts the command, and --token overrides the environment', async (t) => {

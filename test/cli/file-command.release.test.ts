@@ -5,8 +5,6 @@ import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from
 import { join } from 'node:path'
 import t from 'tap'
 import { guardedRead } from '../../src/guard/index.ts'
-import { pathWithCli } from '../support/docs/pages.ts'
-import { printedCode } from '../support/docs/printed.ts'
 import { environmentFor, holdfast, program, RunningProcess, start } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
@@ -78,7 +76,7 @@ t.test('the next call removes the output of a killed update, but not that of a r
   const update = start(t, updateWith(path, unfinished), token7)
   await update.waitForError('started')
   await guardedRead({ path, token: 7 })
-  t.equal(readdirSync(`${path}.fence`).length, 2)
+  t.match(readdirSync(`${path}.fence`).toSorted(), [/^token-/, /^turn-/, /^write-/])
   update.signal('SIGKILL')
   await update.ended
   t.equal(String(await guardedRead({ path, token: 7 })), 'before')
@@ -96,12 +94,32 @@ t.test('under holdfast run, an exclusive lock can write, and a shared lock can o
   t.equal(readFileSync(path, 'utf8'), 'before,after')
 })
 
-t.test('updates that run in parallel under flock, as the manual prints them, are all stored', async (t) => {
-  const script = printedCode({ page: 'docs/guides/fencing/files.md', heading: 'Parallel updates', language: 'sh' })
-  const { url } = (await ProcessCluster.start(t, 1)).node('n1')
-  const env = { ...process.env, ...environmentFor(url), PATH: pathWithCli(temporaryDirectory(t)) }
-  const { out, err } = await new RunningProcess(spawnForTest('sh', ['-ec', script], { env })).ended
-  t.same(out.trimEnd().split('\n').toSorted(), ['web-1', 'web-2', 'web-3', 'web-4'], err)
+t.test('a waiting update names the turn that it waits for, ends at a signal, and proceeds after a crash', async (t) => {
+  const path = fileWith(t, 'before')
+  const running = start(t, updateWith(path, unfinished), token7)
+  await running.waitForError('started')
+  const [stopped, waiting] = [
+    start(t, updateWith(path, 'echo stopped'), token7),
+    start(t, updateWith(path, 'cat; printf ,after'), token7),
+  ]
+  for (const update of [stopped, waiting]) await update.waitForError('file.fence/turn-0000000000000007-')
+  stopped.signal('SIGTERM')
+  t.match(await stopped.ended, { signal: 'SIGTERM' })
+  running.signal('SIGKILL')
+  t.match(await waiting.ended, { code: 0 })
+  t.equal(readFileSync(path, 'utf8'), 'before,after')
+  t.same(readdirSync(`${path}.fence`), ['token-0000000000000007'])
+})
+
+t.test("another machine's turn blocks only its own token, until that is stale", async (t) => {
+  const path = fileWith(t, 'before')
+  await guardedRead({ path, token: 7 })
+  writeFileSync(`${path}.fence/turn-0000000000000007-00-00.1`, '')
+  const waiting = start(t, updateWith(path, 'printf former'), token7)
+  await waiting.waitForError('waiting for another update')
+  t.match(await holdfast(t, updateWith(path, 'printf successor'), { HOLDFAST_TOKEN: '8' }), { code: 0 })
+  t.match(await waiting.ended, { code: 114 })
+  t.equal(readFileSync(path, 'utf8'), 'successor')
 })
 
 t.test('a file of 3 GB is updated and read with less than 200 MB of memory', async (t) => {

@@ -1,22 +1,28 @@
-// Tests the warning on unsafe file systems. It replaces `statfs`, because mounting one needs root and a server.
-import { promises } from 'node:fs'
+// Tests the rejection of unsafe file systems. It replaces `statfs`, because mounting one needs root and a server.
+// test/guards-real/nfs has real soft mounts.
+import { promises, readdirSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import t from 'tap'
 import { fileTokens, guardedRead, guardedReplace } from '../../src/guard/index.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
-t.test('the guard still works on SMB, and warns once', async (t) => {
-  const warnings = t.capture(process, 'emitWarning')
+Object.assign(promises, { statfs: () => Promise.resolve({ type: 0xfe534d42n }) })
+syncBuiltinESMExports()
+
+t.test('the guard rejects SMB before it creates anything, unless the caller opts out', async (t) => {
   const folder = temporaryDirectory(t)
   const file = { path: join(folder, 'file'), token: 1 }
-  await guardedReplace(file, 'local')
-  t.same(warnings.args(), [], 'a local disk causes no warning')
+  const fence = { resource: 'other', token: 1 }
+  const unsafe = { code: 'unsafe_file_system', message: /is on SMB, where .* set allowUnsafeFileSystem/ }
+  await t.rejects(guardedReplace(file, 'shared'), unsafe)
+  await t.rejects(fileTokens({ folder }).admit(fence), unsafe)
+  t.same(readdirSync(folder), [])
 
-  Object.assign(promises, { statfs: () => Promise.resolve({ type: 0xfe534d42n }) })
-  syncBuiltinESMExports()
-  await guardedReplace(file, 'shared')
-  t.equal(String(await guardedRead(file)), 'shared')
-  await fileTokens({ folder }).admit({ resource: 'other', token: 1 })
-  t.match(warnings.args(), [[/file\.fence is on SMB, where the file guard can lose writes/, 'HoldfastWarning']])
+  const allowed = { ...file, allowUnsafeFileSystem: true }
+  await guardedReplace(allowed, 'shared')
+  t.equal(String(await guardedRead(allowed)), 'shared')
+  t.same(await fileTokens({ folder, allowUnsafeFileSystem: true }).admit(fence), { kind: 'admitted' })
+  await t.rejects(guardedRead(file), unsafe)
+  await t.rejects(guardedRead({ ...file, allowUnsafeFileSystem: 'false' as never }), { code: 'invalid_option' })
 })

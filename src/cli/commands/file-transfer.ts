@@ -3,17 +3,12 @@
 // modules, whose classes and state would be duplicated.
 import { spawn } from 'node:child_process'
 import { closeSync, fstatSync, read } from 'node:fs'
+import { join } from 'node:path'
 import { PassThrough, pipeline } from 'node:stream'
 import { promisify } from 'node:util'
-import { fingerprintOf, locateFile, readFenced, writeFenced } from '../../guard/internal.ts'
-import type { LocatedFile } from '../../guard/internal.ts'
+import { fingerprintOf, inTurn, locateFile, readFenced, writeFenced } from '../../guard/internal.ts'
+import type { FileRequest, LocatedFile } from '../../guard/internal.ts'
 import { openPipe } from './file-pipe.ts'
-
-export interface TransferredFile {
-  readonly path: string
-  readonly token: number
-  readonly warn: (message: string) => void
-}
 
 export interface Producer {
   readonly command: readonly string[]
@@ -21,6 +16,8 @@ export interface Producer {
   readonly otherStdio: readonly (number | 'ignore')[]
   /** Abandons the update, and sends SIGTERM to the command. */
   readonly signal: AbortSignal
+  /** Whether a command that prints nothing may empty the file. */
+  readonly allowEmpty: boolean
 }
 
 type CommandEnd =
@@ -29,17 +26,24 @@ type CommandEnd =
   | { readonly kind: 'not_started'; readonly reason: string }
 
 export type UpdateEnd =
-  | { readonly kind: 'written'; readonly hasEmptied: boolean }
+  | { readonly kind: 'written' }
+  /** The command printed nothing, and the file kept its content. */
+  | { readonly kind: 'no_output' }
+  /** The command of another update of this file has started this one, which would wait for it forever. */
+  | { readonly kind: 'nested' }
   | { readonly kind: 'abandoned' }
   /** The file changed while the command ran, and was left as it is. */
   | { readonly kind: 'conflict' }
   | CommandEnd
 
 const chunkBytes = 256 * 1024
+/** Tells the descendants of a command the turns of the updates that wait for them. */
+const turnsVariable = 'HOLDFAST_FILE_TURNS'
+const silentWaitMs = 10_000
 
 /** Returns false if the file does not exist. `print` must be done with each chunk when it returns. */
-export async function printFile(file: TransferredFile, print: (chunk: Buffer) => void): Promise<boolean> {
-  return await readFenced(await locateFile(file, file.warn), async (opened) => {
+export async function printFile(file: FileRequest, print: (chunk: Buffer) => void): Promise<boolean> {
+  return await readFenced(await locateFile(file), async (opened) => {
     if (opened === null) return false
     const buffer = Buffer.allocUnsafe(chunkBytes)
     for (;;) {
@@ -61,11 +65,39 @@ class UpdateFailure extends Error {
 }
 
 /** Replaces the file with the output of a command that reads its present content. */
-export async function updateFile(file: TransferredFile, producer: Producer): Promise<UpdateEnd> {
-  const located = await locateFile(file, file.warn)
+export async function updateFile(file: FileRequest, producer: Producer): Promise<UpdateEnd> {
+  const located = await locateFile(file)
+  const outerTurns = process.env[turnsVariable]?.split(' ') ?? []
+  const waitStart = performance.now()
+  let hasReported = false
+  const onWait = (others: readonly { readonly name: string }[]): void => {
+    if (others.some(({ name }) => outerTurns.includes(name))) throw new UpdateFailure({ kind: 'nested' })
+    if (hasReported || performance.now() - waitStart < silentWaitMs) return
+    hasReported = true
+    const paths = others.map(({ name }) => join(located.fence, name)).join(' and ')
+    const advice = `If it was killed on another machine or in another container, delete ${paths}`
+    file.warn(`waiting for another update of ${file.path} with the same token. ${advice}`)
+  }
+  try {
+    await inTurn(located, { signal: producer.signal, onWait }, (turn) => {
+      const env = { ...process.env, [turnsVariable]: [...outerTurns, turn].join(' ') }
+      return replaceWithOutput(located, { ...producer, env })
+    })
+    return { kind: 'written' }
+  } catch (error) {
+    if (error instanceof UpdateFailure) return error.end
+    if (error === producer.signal.reason) return { kind: 'abandoned' }
+    throw error
+  }
+}
+
+interface ProducerInTurn extends Producer {
+  readonly env: NodeJS.ProcessEnv
+}
+
+async function replaceWithOutput(located: LocatedFile, producer: ProducerInTurn): Promise<void> {
   const stopped = new AbortController()
   const signal = AbortSignal.any([producer.signal, stopped.signal])
-  let hasEmptied = false
   // The read happens inside the write, whose pin keeps the old content readable on NFS for as long as the command runs.
   async function* produce(): AsyncGenerator<Uint8Array> {
     const { hadContent, before, output, ended } = await readFenced(located, async (opened) => ({
@@ -73,7 +105,7 @@ export async function updateFile(file: TransferredFile, producer: Producer): Pro
       before: located.usesNfs ? openFingerprint(opened?.fd) : await fingerprintByName(located),
       ...start({ ...producer, signal }, opened?.fd),
     }))
-    hasEmptied = hadContent
+    let hasEmptied = hadContent
     for await (const chunk of output) {
       hasEmptied = false
       yield chunk
@@ -81,18 +113,16 @@ export async function updateFile(file: TransferredFile, producer: Producer): Pro
     const end = await ended
     signal.throwIfAborted()
     // A command that edits the file in place, such as `sed -i`, succeeds without printing the content.
-    if (isSuccess(end) && !(await hasChanged(located, { before, hasEmptied }))) return
+    if (isSuccess(end) && !(await hasChanged(located, { before, hasEmptied }))) {
+      if (hasEmptied && !producer.allowEmpty) throw new UpdateFailure({ kind: 'no_output' })
+      return
+    }
     // A successor changes the file, and removes the old content on NFS. The stale token is then the cause to report.
     await readFenced(located, () => Promise.resolve())
     throw new UpdateFailure(isSuccess(end) ? { kind: 'conflict' } : end)
   }
   try {
     await writeFenced(located, produce())
-    return { kind: 'written', hasEmptied }
-  } catch (error) {
-    if (error instanceof UpdateFailure) return error.end
-    if (error === signal.reason) return { kind: 'abandoned' }
-    throw error
   } finally {
     stopped.abort()
   }
@@ -128,12 +158,12 @@ function isSuccess(end: CommandEnd): boolean {
  * write, and would leave a truncated file on a full disk.
  */
 function start(
-  { command: [name = '', ...args], otherStdio, signal }: Producer,
+  { command: [name = '', ...args], otherStdio, signal, env }: ProducerInTurn,
   input: number | undefined,
 ): { readonly output: AsyncIterable<Uint8Array>; readonly ended: Promise<CommandEnd> } {
   signal.throwIfAborted()
   const pipe = openPipe()
-  const child = spawn(name, args, { stdio: [input ?? 'ignore', pipe?.writer ?? 'pipe', ...otherStdio], signal })
+  const child = spawn(name, args, { stdio: [input ?? 'ignore', pipe?.writer ?? 'pipe', ...otherStdio], signal, env })
   if (pipe !== null) closeSync(pipe.writer)
   const ended = new Promise<CommandEnd>((resolve) => {
     child.on('error', (error) => resolve({ kind: 'not_started', reason: error.message }))

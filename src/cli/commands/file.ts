@@ -17,6 +17,11 @@ import { printFile, updateFile } from './file-transfer.ts'
 
 interface FileFlags {
   readonly token?: number
+  readonly allowUnsafeFileSystem?: true
+}
+
+interface UpdateFlags extends FileFlags {
+  readonly allowEmpty?: true
 }
 
 const parseToken = count({ min: 1 })
@@ -27,7 +32,7 @@ Exit codes:
   ${exitCodes.usage.code}  there is no valid token, or \`update\` runs under a shared lock
   ${exitCodes.lost.code}  the token is stale; nothing was written
   ${exitCodes.outcome_unknown.code}  on NFS, the write may or may not have been stored
-  ${exitCodes.bad_file.code}  an I/O error, or a conflict with another change of the file
+  ${exitCodes.bad_file.code}  an I/O error, a conflict, an unsafe file system, or empty output
   ${exitCodes.no_such_file.code}  \`read\` found that the file does not exist`
 
 export function addFile(program: Command): void {
@@ -46,6 +51,7 @@ export function addFile(program: Command): void {
           parseToken,
         ),
       )
+      .option('--allow-unsafe-file-system', 'accept SMB, FUSE, a soft NFS mount and others that can lose data')
       .addHelpText('after', failureHelp)
   subcommand('read', readExample)
     .summary('print the file')
@@ -55,22 +61,24 @@ export function addFile(program: Command): void {
     .usage('[options] <path> -- <command...>')
     .summary("replace the file with a command's output")
     .description(
-      "Run a command with the file's content on stdin, which is empty if the file does not exist. If the command exits with 0, atomically replace the file with its stdout. Otherwise keep the file, and exit with the command's code.",
+      "Run a command with the file's content on stdin, which is empty if the file does not exist. If the command exits with 0, atomically replace the file with its stdout. Otherwise keep the file, and exit with the command's code. Updates with the same token take turns.",
     )
     .argument('<command...>', 'the command and its arguments')
+    .option('--allow-empty', 'empty the file if the command prints nothing, instead of failing')
     .action(update)
 }
 
 async function read(path: string, flags: FileFlags): Promise<void> {
   const token = flags.token ?? tokenIn('HOLDFAST_READING_TOKEN') ?? tokenOfRun()
   await checkRegularFile(path)
-  const exists = await printFile({ path, token, warn }, writeOut).catch((error: unknown) => {
+  const file = { path, token, warn, allowUnsafeFileSystem: flags.allowUnsafeFileSystem === true }
+  const exists = await printFile(file, writeOut).catch((error: unknown) => {
     throw error instanceof StdoutError ? error : fileFailure(`cannot read ${path}`, error)
   })
   if (!exists) throw new Failure('no_such_file', `${printable(path)} does not exist`)
 }
 
-async function update(path: string, command: readonly string[], flags: FileFlags): Promise<void> {
+async function update(path: string, command: readonly string[], flags: UpdateFlags): Promise<void> {
   const token = writingToken(flags)
   const [name = ''] = command
   const found = findCommand(name)
@@ -80,17 +88,27 @@ async function update(path: string, command: readonly string[], flags: FileFlags
   }
   await checkRegularFile(path)
   using signals = new SignalHandler({ ignoresHangup: isUnderNohup })
-  const producer = { command: withOriginalBytes(command), otherStdio: inheritedStdio.slice(2), signal: signals.ended }
-  const end = await updateFile({ path, token, warn }, producer).catch((error: unknown) => {
+  const producer = {
+    command: withOriginalBytes(command),
+    otherStdio: inheritedStdio.slice(2),
+    signal: signals.ended,
+    allowEmpty: flags.allowEmpty === true,
+  }
+  const file = { path, token, warn, allowUnsafeFileSystem: flags.allowUnsafeFileSystem === true }
+  const end = await updateFile(file, producer).catch((error: unknown) => {
     throw fileFailure(`cannot update ${path}`, error)
   })
-  if (end.kind === 'written') {
-    // This also happens if a command tries to edit the file in place, and finds nothing to change.
-    if (end.hasEmptied) warn(`${path} is now empty, because ${name} printed nothing. It must print the new content`)
-    return
+  if (end.kind === 'written') return
+  if (end.kind === 'no_output') {
+    const advice = 'The command must print the new content. To empty the file, pass --allow-empty'
+    throw new Failure('bad_file', printable(`${path} was not changed, because ${name} printed nothing. ${advice}`))
+  }
+  if (end.kind === 'nested') {
+    const why = 'this update runs inside another update of that file, and would wait for it. Run one after the other'
+    throw new Failure('bad_file', `${printable(path)} was not changed, because ${why}`)
   }
   if (end.kind === 'conflict') {
-    const advice = 'The command must print the new content instead of editing the file, and updates must not overlap'
+    const advice = 'The command must print the new content instead of editing the file'
     throw new Failure(
       'bad_file',
       `${printable(path)} changed while the command ran, so its output was discarded. ${advice}`,

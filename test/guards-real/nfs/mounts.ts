@@ -37,13 +37,19 @@ export const allMounts: readonly Mount[] = [
   { name: 'NFS 4.1 with coarse timestamps and nocto', options: 'vers=4.1,nocto', disk: 'coarse' },
 ]
 
+/** The guard rejects these. */
+export const softMounts: readonly Mount[] = [
+  { name: 'NFS 3 with soft', options: 'vers=3,soft', disk: 'fine' },
+  { name: 'NFS 4.1 with softerr', options: 'vers=4.1,softerr', disk: 'fine' },
+]
+
 export function networkOf(client: ClientName): string {
   return `10.0.${clients.indexOf(client) + 1}`
 }
 
 /** Returns a new directory on the export, and mounts the export at its first use. */
 export function sharedDirectory(mount: Mount): Paths {
-  const top = `/run/nfs/${allMounts.indexOf(mount)}`
+  const top = `/run/nfs/${[...allMounts, ...softMounts].indexOf(mount)}`
   if (!existsSync(top)) for (const client of clients) mountOn(client, mount, join(top, client))
   const server = mkdtempSync(`/mnt/${mount.disk}/test-`)
   const on = (client: ClientName): string => join(top, client, basename(server))

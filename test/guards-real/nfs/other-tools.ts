@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import t from 'tap'
 import { guardedRead, guardedReplace } from '../../../src/guard/index.ts'
 import { program } from '../../support/processes/command-line.ts'
-import { coarseVersion3, sharedFile, version3, version41 } from './mounts.ts'
+import { coarseVersion3, sharedFile, softMounts, version3, version41 } from './mounts.ts'
 import type { Paths } from './mounts.ts'
 
 const stored = (file: Paths): string => readFileSync(file.server, 'utf8')
@@ -84,7 +84,25 @@ for (const mount of [version41, coarseVersion3]) {
     t.match(update(file.a, `cat && printf ,server >> ${file.server}`), changed)
     t.match(update(file.a, `mv ${file.a} ${file.a}.old`), changed)
     const overlapping = `'${process.execPath}' '${program}' file update --token 2 ${file.b} -- sh -c 'cat && printf ,quick'`
-    t.match(update(file.a, `cat && ${overlapping}`), changed)
-    t.equal(stored(file), 'first,unversioned,printed,here,server,quick')
+    t.match(update(file.a, `cat && ${overlapping}`), { status: 118, stderr: /runs inside another update/ })
+    t.equal(stored(file), 'first,unversioned,printed,here,server')
+  })
+
+  t.test(`${mount.name}: updates with one token take turns across machines`, async (t) => {
+    const file = sharedFile(mount)
+    const append = `"$NODE" "$CLI" file update --token 2 "$path" -- sh -c 'cat; sleep 1; printf x'`
+    const variables = { NODE: process.execPath, CLI: program, PATHS: [file.a, file.b, file.c, file.a].join(' ') }
+    shell(`for path in $PATHS; do ${append} & done; wait`, variables)
+    t.equal(stored(file), 'xxxx')
+  })
+}
+
+for (const mount of softMounts) {
+  t.test(`${mount.name}: the guard rejects the mount, unless the caller opts out`, async (t) => {
+    const file = sharedFile(mount)
+    await t.rejects(guardedReplace({ path: file.a, token: 1 }, 'soft'), { code: 'unsafe_file_system' })
+    t.match(update(file.b, 'printf soft'), { status: 118, stderr: /with the option soft.* option hard/ })
+    await guardedReplace({ path: file.a, token: 1, allowUnsafeFileSystem: true }, 'allowed')
+    t.equal(stored(file), 'allowed')
   })
 }
