@@ -1,4 +1,5 @@
 // The tests of guards/mysql.sql and its mysql2 recipe, which MariaDB runs in CI, and MySQL in the release tier.
+import { AsyncResource } from 'node:async_hooks'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import type { Test } from 'tap'
@@ -143,6 +144,21 @@ function checkInstallation(t: Test, server: MysqlServer): void {
     await assertGuards(t, server, { database: 'by_client' })
   })
 
+  t.test('the file replaces a dropped table only after the step that its error names', async (t) => {
+    const admin = server.pool(t, { multipleStatements: true, connectionLimit: 1 })
+    const install = (): Promise<unknown> => admin.query(guardFile('mysql.sql'))
+    await admin.query('CREATE DATABASE dropped; USE dropped')
+    await install()
+    await admin.query('DROP TABLE holdfast_tokens')
+    await t.rejects(install(), {
+      message: /holdfast_tokens was dropped.* DROP PROCEDURE holdfast_guard and install again/,
+    })
+    t.equal(await selectValue(admin, 'SHOW TABLES'), null)
+    await admin.query('DROP PROCEDURE holdfast_guard')
+    await install()
+    await assertGuards(t, server, { database: 'dropped' })
+  })
+
   t.test('the printed privileges suffice', async (t) => {
     // The account has a host, so that an anonymous local account cannot take precedence.
     const grants = replaceIn(installation('sql'), 'TO app', 'TO app@localhost')
@@ -183,6 +199,21 @@ function checkRecipe(t: Test, server: MysqlServer): void {
     t.equal(await withGuard(pool, fence, (connection) => selectValue(connection, 'SELECT COUNT(*) FROM branches')), 0)
   })
 
+  t.test('it rejects a nested call, but neither a parallel nor a later one', async (t) => {
+    const { withGuard } = await importMysql2Recipe()
+    const pool = server.pool(t)
+    const pass = (work = async () => {}): Promise<void> => withGuard(pool, { resource: 'nested', token: 34 }, work)
+    await t.rejects(
+      pass(() => pass()),
+      /nested transaction/,
+    )
+    let later = pass
+    await pass(async () => {
+      later = AsyncResource.bind(() => pass())
+    })
+    await t.resolves(Promise.all([later(), pass()]))
+  })
+
   t.test('the server ends a holder that stops reading a large result', async (t) => {
     const { withGuard } = await importMysql2Recipe(shortTimeoutSeconds)
     const pool = server.pool(t)
@@ -192,7 +223,7 @@ function checkRecipe(t: Test, server: MysqlServer): void {
       const { stream } = (connection as unknown as { connection: { stream: NodeJS.ReadableStream } }).connection
       stream.pause()
       const reading = connection.query(rows)
-      await withGuard(pool, { ...fence, token: 34 }, async () => {})
+      await withGuard(server.pool(t), { ...fence, token: 34 }, async () => {})
       stream.resume()
       await reading
     })

@@ -61,10 +61,10 @@ async function followInstallation(t: Test, server: MysqlServer, page: StorePage,
   // The settings for Prisma follow these two. npm has no schema engine of Prisma for MySQL, so they cannot be tested.
   const exclusions = new StorePage('docs/guides/fencing.md', 'Alembic, Drizzle and Prisma')
   await t.test('the exclusion keeps Alembic from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: alembic, setting: exclusions.next('include_name') }),
+    testExclusion(t, database, { generator: alembic, setting: exclusions.next('include_name'), isStopped: false }),
   )
   await t.test('the exclusion keeps Drizzle Kit from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: drizzleKit, setting: exclusions.next('tablesFilter') }),
+    testExclusion(t, database, { generator: drizzleKit, setting: exclusions.next('tablesFilter'), isStopped: false }),
   )
 
   await database.reset()
@@ -88,11 +88,14 @@ async function followRecipes(t: Test, server: MysqlServer, page: StorePage): Pro
     await assertShips(t, (token) => ship(pool, { lock: { name: 'orders' }, token }, 17))
   })
 
-  await t.test('SQLAlchemy ships an order', async (t) => {
+  await t.test('SQLAlchemy ships an order, but not in a nested call', async (t) => {
     const program = `${page.next('sqlalchemy')}
-import sqlalchemy, sys, types
+import sqlalchemy, sys, types, unittest
 engine = sqlalchemy.create_engine("mysql+pymysql://app@127.0.0.1:${port}/shop")
-ship(engine, types.SimpleNamespace(name="orders", token=int(sys.argv[1])), 17)`
+lock = types.SimpleNamespace(name="orders", token=int(sys.argv[1]))
+with guarded_session(engine, lock.name, lock.token), unittest.TestCase().assertRaisesRegex(RuntimeError, "nested"):
+    ship(engine, lock, 17)
+ship(engine, lock, 17)`
     await assertShips(t, (token) => run([pythonWithDrivers, '-c', program, String(token)]))
   })
 

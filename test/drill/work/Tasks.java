@@ -4,6 +4,9 @@ import com.zaxxer.hikari.HikariDataSource;
 import holdfast.*;
 import java.sql.Connection;
 import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
 import javax.sql.DataSource;
 
 /** The application without a framework. The drill inserts its recipe and its transaction. */

@@ -1,9 +1,10 @@
-// Ships an order. The arguments are a data source name and a token.
+// Ships an order, and checks that a nested call is rejected. The arguments are a data source name and a token.
 package main
 
 import (
 	"context"
 	"database/sql"
+	"fmt"
 	"log"
 	"os"
 	"strconv"
@@ -20,8 +21,12 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	err = withGuard(context.Background(), db, "orders", token, func(tx *sql.Tx) error {
-		_, err := tx.Exec("UPDATE orders SET state = 'shipped' WHERE id = 17")
+	err = withGuard(context.Background(), db, "orders", token, func(ctx context.Context, tx *sql.Tx) error {
+		nested := withGuard(ctx, db, "orders", token, func(context.Context, *sql.Tx) error { return nil })
+		if fmt.Sprint(nested) != "nested transaction for orders" {
+			return fmt.Errorf("the nested call returned %v", nested)
+		}
+		_, err := tx.ExecContext(ctx, "UPDATE orders SET state = 'shipped' WHERE id = 17")
 		return err
 	})
 	if err != nil {

@@ -4,7 +4,10 @@ import holdfast.testing.StubLock;
 import java.io.IOException;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.HashSet;
+import java.util.List;
 import java.util.Scanner;
+import java.util.Set;
 import javax.sql.DataSource;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -17,8 +20,25 @@ public class Holder {
   static final HikariDataSource database = new HikariDataSource();
   static final JdbcTemplate jdbc = new JdbcTemplate(database);
 
+  /** The grant under which the JDBC recipe runs. It is null with Spring, whose nested calls share a transaction. */
+  static Grant jdbcGrant;
+
+  static void checkNestedCall() {
+    try {
+      bill(database, jdbcGrant, "nested");
+    } catch (Exception e) {
+      if (String.valueOf(e.getMessage()).startsWith("nested transaction")) {
+        return;
+      }
+    }
+    throw new IllegalStateException("a nested call was not rejected");
+  }
+
   static class Prices {
     static int fetch(String invoice) throws IOException, InterruptedException {
+      if (jdbcGrant != null) {
+        checkNestedCall();
+      }
       return jdbc.queryForObject("SELECT price(?)", Integer.class, invoice);
     }
   }
@@ -45,6 +65,7 @@ public class Holder {
         if (arguments[0].equals("Spring")) {
           context.getBean(Billing.class).bill(grant, invoice);
         } else {
+          jdbcGrant = grant;
           bill(database, grant, invoice);
         }
         System.out.println("acknowledged");

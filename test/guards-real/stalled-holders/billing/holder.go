@@ -13,9 +13,15 @@ import (
 	"holdfast.invalid/holdfast"
 )
 
-var database *sql.DB
+var (
+	database *sql.DB
+	lock     *holdfast.Lock
+)
 
 func fetchPrice(ctx context.Context, invoice string) (amount int, err error) {
+	if nested := bill(ctx, database, lock, "nested"); fmt.Sprint(nested) != "nested transaction for "+lock.Name() {
+		return 0, fmt.Errorf("the nested call returned %v", nested)
+	}
 	err = database.QueryRowContext(ctx, `SELECT price($1)`, invoice).Scan(&amount)
 	return amount, err
 }
@@ -31,7 +37,7 @@ func main() {
 		if _, err := fmt.Scan(&stub.Name, &stub.Token, &amount); err != nil {
 			return
 		}
-		lock, _ := stub.Lock(context.Background())
+		lock, _ = stub.Lock(context.Background())
 		err := bill(context.Background(), database, lock, stub.Name+" "+amount)
 		var rejection *pgconn.PgError
 		switch {

@@ -12,7 +12,7 @@ import (
 )
 
 func increment(ctx context.Context, db *sql.DB, resource string, token int64, amount int) error {
-	return withGuard(ctx, db, resource, token, func(tx *sql.Tx) error {
+	return withGuard(ctx, db, resource, token, func(ctx context.Context, tx *sql.Tx) error {
 		var value int
 		err := tx.QueryRowContext(ctx, "SELECT value FROM counters WHERE name = ?", resource).Scan(&value)
 		if err != nil || amount == 0 {
