@@ -30,9 +30,20 @@ t.test('run --also waits for all its locks, and its command is terminated when o
   t.ok(await isFree(url, 'a'))
 })
 
+t.test('close-sessions leaves a lock with its holder, unless it is forced', async (t) => {
+  const { session } = (await callCluster(`${url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body
+  await callCluster(`${url}/v1/locks/scanner/acquire`, { body: { session } })
+  const close = (...flags: string[]) => holdfast(t, ['close-sessions', ...flags, String(session)], here)
+  t.match(await close(), { code: 0, out: 'revoked 1 session\n', err: /stays held.*--force/ })
+  t.match((await holdfast(t, ['show', 'scanner'], here)).out, 'revoked, ends within')
+  t.match(await close('--revoke', '--force'), { code: 112 })
+  t.match(await close('--force'), { code: 0, out: 'closed 1 session\n', err: /^$/ })
+  t.ok(await isFree(url, 'scanner'))
+})
+
 t.test('a lock enters cooldown for its lock delay when an operator closes the session of its holder', async (t) => {
   const { session } = (await callCluster(`${url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body
   await callCluster(`${url}/v1/locks/printer/acquire`, { body: { session, lockDelayMs: 600_000 } })
-  t.match(await holdfast(t, ['close-sessions', String(session)], here), { code: 0 })
+  t.match(await holdfast(t, ['close-sessions', '--force', String(session)], here), { code: 0 })
   t.match((await holdfast(t, ['show', 'printer'], here)).out, 'in cooldown for')
 })

@@ -30,7 +30,7 @@ t.test('transfer-leader makes the named member the leader, and rejects a non-mem
 t.test('close-sessions closes the sessions that match all filters, and requires at least one filter', async (t) => {
   const first = await open('web:1', 'jobs/a')
   await Promise.all([open('web:2', 'other'), open('web:10'), open('db:1', 'jobs/b'), open('db:10')])
-  const close = (...args: string[]) => holdfast(t, ['close-sessions', ...args], here)
+  const close = (...args: string[]) => holdfast(t, ['close-sessions', '--force', ...args], here)
   for (const args of [[], ['--prefix', ''], ['web:1']]) t.match(await close(...args), { code: 112 })
   const { out } = await close('--prefix', 'web:', '--holding', 'jobs/', '--dry-run', '--json')
   t.same(JSON.parse(out), { closed: 0, sessions: [{ session: first, name: 'web:1', requests: 1 }] })

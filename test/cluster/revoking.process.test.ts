@@ -80,14 +80,14 @@ t.test('the operator is told when a whole session is revoked', async (t) => {
   t.match((await holdfast(t, ['show', 'b'], here)).out, 'revoked, ends within')
 })
 
-t.test('`close-sessions --revoke` stops the holder, and sends a waiting candidate to a new session', async (t) => {
+t.test('close-sessions stops the holder, and sends a waiting candidate to a new session', async (t) => {
   await using leaving = new LockClient({ endpoints: [url], ttlMs: 3_600_000, owner: 'leaving' })
   const lock = await (await leaving.session()).acquire('drained')
   const election = leaving.elect('drained')
   const waiter = async () => (await client.inspect('drained')).queue[0]?.session
   const before = await until('it is queued', waiter)
   const [closed] = await Promise.all([
-    holdfast(t, ['close-sessions', '--revoke', '--owner', 'leaving', '--reason', 'drain'], here),
+    holdfast(t, ['close-sessions', '--owner', 'leaving', '--reason', 'drain'], here),
     once(lock.signal, 'abort'),
   ])
   t.match(closed, { code: 0, out: 'revoked 2 sessions\n' })

@@ -1,6 +1,6 @@
-// `close-sessions`: closes abandoned sessions and releases their locks. All sessions are selected before any is closed,
-// so a program that replaces each closed session cannot keep the command running forever.
-import { InvalidArgumentError } from 'commander'
+// `close-sessions`: revokes sessions, or with `--force` closes them at once. All sessions are selected before any is
+// ended, so a program that replaces each of its sessions cannot keep the command running forever.
+import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 import { isHoldfastError } from '../../client/internal.ts'
 import type { Operations } from '../../client/internal.ts'
@@ -21,7 +21,7 @@ interface CloseFlags extends ConnectionFlags {
   readonly prefix?: string
   readonly holding?: string
   readonly reason?: string
-  readonly revoke: boolean
+  readonly force: boolean
   readonly dryRun: boolean
 }
 
@@ -32,19 +32,20 @@ export function addCloseSessions(program: Command): void {
   const command = withExamples(
     program.command('close-sessions'),
     'holdfast close-sessions --prefix worker-7: --dry-run  # list the matching sessions',
-    'holdfast close-sessions --revoke --identity billing',
-    'holdfast close-sessions s-42 s-43',
+    'holdfast close-sessions --identity billing',
+    'holdfast close-sessions --force s-42 s-43             # their clients have stopped',
   )
-    .summary('close sessions and release their locks')
+    .summary('revoke sessions, so that their locks pass on safely')
     .description(
-      'Close the sessions that match all given filters. Use --revoke unless you know that their clients have stopped. Without it, the locks go to the next waiters immediately (or after their lock delay) while a client may still be working, so the protected resource must check fencing tokens. Locks without a session are not affected; use `holdfast revoke` or wait for their TTL.',
+      'Revoke the sessions that match all given filters. Their clients are told to stop and can no longer renew them. Each lock stays held until it is released or its session expires. Locks without a session are not affected; use `holdfast revoke` or wait for their TTL.',
     )
     .argument('[sessions...]', 'session IDs')
     .option(
-      '--revoke',
-      'reject renewals instead of closing; each lock stays held until it is released or expires',
+      '--force',
+      'close the sessions at once; their locks pass on (after any lock delay) although a client may still be working',
       false,
     )
+    .addOption(new Option('--revoke', 'the default').conflicts('force').hideHelp())
     .option('--identity <identity>', 'select sessions that this authenticated identity opened', notEmpty)
     .option('--name <name>', 'select sessions with this name, which any client can choose', notEmpty)
     .option(
@@ -54,8 +55,8 @@ export function addCloseSessions(program: Command): void {
     )
     .option('--prefix <text>', 'select sessions whose names start with this text', notEmpty)
     .option('--holding <prefix>', 'select sessions that hold or wait for a lock with this prefix', notEmpty)
-    .option('--reason <text>', 'reason to record in the audit log and, with --revoke, to send to the holders')
-    .option('--dry-run', 'list the matching sessions without closing them', false)
+    .option('--reason <text>', 'reason to record in the audit log and, without --force, to send to the holders')
+    .option('--dry-run', 'list the matching sessions without ending them', false)
   withCluster(command, closeSessions)
 }
 
@@ -92,11 +93,11 @@ async function closeSessions(cluster: Cluster, ids: readonly string[], flags: Cl
     const rows = sessions.map(({ session, name, identity, requests }) => [session, name, requests, identity ?? null])
     return output.result({ closed: 0, sessions }, () => tableLines(['SESSION', 'NAME', 'REQUESTS', 'IDENTITY'], rows))
   }
-  const done = flags.revoke ? 'revoked' : 'closed'
+  const done = flags.force ? 'closed' : 'revoked'
   let count = 0
   await forEachConcurrently(sessions, async ({ session }) => {
-    if (flags.revoke) await operations.revokeSession({ session, reason: flags.reason })
-    else await operations.closeSession({ session, reason: flags.reason, force: true })
+    if (flags.force) await operations.closeSession({ session, reason: flags.reason, force: true })
+    else await operations.revokeSession({ session, reason: flags.reason })
     count++
   }).catch((cause: unknown) => {
     const { ending, message } = failureOf(cause)
@@ -105,6 +106,10 @@ async function closeSessions(cluster: Cluster, ids: readonly string[], flags: Cl
   output.result({ closed: 0, [done]: count, sessions }, () => [
     `${done} ${count} ${count === 1 ? 'session' : 'sessions'}`,
   ])
+  if (!flags.force && sessions.some(({ requests }) => requests > 0))
+    output.remark(
+      'each lock stays held until it is released or expires. If the clients have stopped, --force frees it now',
+    )
 }
 
 async function selectSessions(
