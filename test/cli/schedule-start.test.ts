@@ -1,6 +1,6 @@
-// Tests what `holdfast schedule` prints when it starts.
+// Tests what `holdfast schedule` checks and prints when it starts.
 import t from 'tap'
-import { describeNextRuns, ignoredZoneWarnings } from '../../src/cli/output/schedule-start.ts'
+import { checkZoneVariables, describeNextRuns } from '../../src/cli/output/schedule-start.ts'
 
 t.test('the next runs have the weekday and the time of their zone, also across a clock change', async (t) => {
   const times = [new Date('2027-03-27T23:00:00Z'), new Date('2027-03-28T22:00:00Z')]
@@ -10,7 +10,9 @@ t.test('the next runs have the weekday and the time of their zone, also across a
   ])
 })
 
-t.test('TZ and CRON_TZ cause a warning of one line each, unless they mean UTC', async (t) => {
-  t.match(ignoredZoneWarnings({ TZ: 'Etc/GMT+1', CRON_TZ: 'a\nb' }), [/CRON_TZ=a.+b is ignored/, / TZ=Etc\/GMT\+1 is/])
-  for (const TZ of [undefined, '', 'UTC', ':Etc/UTC', 'UTC0']) t.same(ignoredZoneWarnings({ TZ }), [])
+t.test('CRON_TZ is an error and TZ causes a warning, unless they mean UTC', async (t) => {
+  t.throws(() => checkZoneVariables({ CRON_TZ: 'a\nb' }), { message: /^CRON_TZ=a.+b is set.*--time-zone/ })
+  t.match(checkZoneVariables({ TZ: 'Etc/GMT+1' }), / TZ=Etc\/GMT\+1 is ignored/)
+  for (const zone of [undefined, '', 'UTC', ':Etc/UTC', 'UTC0'])
+    t.equal(checkZoneVariables({ TZ: zone, CRON_TZ: zone }), null)
 })

@@ -111,6 +111,14 @@ t.test('a scheduler prints its zone, its next three times and its warnings when 
   t.notMatch(explicit.err, /is ignored/)
 })
 
+t.test('with CRON_TZ, a cron expression needs --time-zone, but an interval does not', async (t) => {
+  const env = { ...here, CRON_TZ: 'Europe/Berlin' }
+  const schedule = (...args: string[]) => start(t, ['schedule', ...args, '--', 'true'], env)
+  t.match(await schedule('zoneless', '30 2 * * *').ended, { code: 112, err: /CRON_TZ=Europe\/Berlin.*--time-zone/ })
+  await t.resolves(schedule('zoned', '30 2 * * *', '--time-zone', 'UTC').waitForError('next runs in the time zone UTC'))
+  await t.resolves(schedule('interval', '@every 7d').waitForError('next runs'))
+})
+
 t.test('a repeated --names adds to the list, and a single name that looks like a list causes a warning', async (t) => {
   const command = ['--', 'sh', '-c', 'echo "$HOLDFAST_PARTITION"; exec sleep 600']
   const twice = start(t, ['work', 'twice', '--names', '0-5,b', '--names', 'b,c', ...command], here)

@@ -12,7 +12,7 @@ import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { Failure, failureOf } from '../common/failures.ts'
 import { renameTargetOf } from '../common/files.ts'
-import { withExamples } from '../common/flags.ts'
+import { rejectFlags, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { requireOneCluster } from '../common/nodes.ts'
 import { codeOf, failWithoutServer, ifInstalled, rethrowAsFileFailure } from '../common/offline.ts'
@@ -39,6 +39,8 @@ export function addBackup(program: Command): void {
     .option('--stale', 'back up one node without requiring quorum; recent changes may be missing', false)
     .option('--data <dir>', 'back up the data directory of a stopped node instead; recent changes may be missing')
   withCluster(command, async (cluster, target: string, flags: BackupFlags) => {
+    if (flags.data !== undefined)
+      rejectFlags(command, ['--endpoints', '--header'], 'with --data, which contacts no node')
     const saved = await save(cluster, target, flags).catch(rethrowAsFileFailure)
     cluster.output.result(saved, () => [`${printable(saved.file)}: ${bytesText(saved.bytes)}`])
   })

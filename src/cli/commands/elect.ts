@@ -18,6 +18,7 @@ import {
   ownerOption,
   plainText,
   pollOption,
+  rejectFlags,
   ttlOption,
   withExamples,
 } from '../common/flags.ts'
@@ -68,10 +69,20 @@ export function addElect(program: Command): void {
   command.addHelpText('after', details)
   withCluster(command, async (cluster, name: string, words: readonly string[], flags: ElectFlags) => {
     const isWatching = words.length === 0 && !process.argv.includes('--')
-    if (isWatching) return watchHolder(cluster, name, flags, { held: 'leader', free: 'no leader' })
+    if (isWatching) {
+      rejectFlags(
+        command,
+        candidateFlags,
+        'without a command, because elect then only watches. Add the command after --',
+      )
+      return watchHolder(cluster, name, flags, { held: 'leader', free: 'no leader' })
+    }
+    rejectFlags(command, ['--interval'], 'with a command')
     return elect(cluster, name, commandAfterDashes(words), flags)
   })
 }
+
+const candidateFlags = ['--ttl', '--grace', '--linger', '--forward-reload', '--owner', '--value']
 
 const about =
   'Campaign in a leader election, and run the command while this process is the leader. Without a command, print ' +

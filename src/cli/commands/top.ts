@@ -41,7 +41,9 @@ export function addTop(program: Command): void {
         .default(Infinity, 'unlimited')
         .argParser(count({ min: 1 })),
     )
-    .option('--once', 'print one frame as plain text and exit', false)
+    .addOption(
+      new Option('--once', 'print one frame as plain text and exit').default(false).conflicts(['frames', 'interval']),
+    )
   withCluster(command, top)
 }
 

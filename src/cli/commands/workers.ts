@@ -30,7 +30,7 @@ import {
 import { holdLimitOptions, holdLimitsOf } from '../common/lock-flags.ts'
 import type { HoldLimitFlags } from '../common/lock-flags.ts'
 import type { Output } from '../output/output.ts'
-import { describeNextRuns, ignoredZoneWarnings } from '../output/schedule-start.ts'
+import { checkZoneVariables, describeNextRuns } from '../output/schedule-start.ts'
 import { printable } from '../output/table.ts'
 import { CommandRunner } from '../supervise/command-runner.ts'
 import { isUnderNohup } from '../supervise/inheritance.ts'
@@ -85,7 +85,7 @@ export function addSchedule(program: Command): void {
     .argument('<cron>', "cron expression in quotes, or an interval such as '@every 90m'")
     .option(
       '--time-zone <zone>',
-      'IANA time zone of the cron expression; TZ and CRON_TZ are ignored (default: UTC)',
+      'IANA time zone of the cron expression; required if CRON_TZ is set, and TZ is ignored (default: UTC)',
       plainText,
     )
     .option(
@@ -205,6 +205,8 @@ async function schedule(
       'usage',
       "expected a name and a cron expression in quotes before --, as in: holdfast schedule NAME '0 2 * * *' -- ls. Nothing was started",
     )
+  const lacksZone = flags.timeZone === undefined && !isInterval(cron.trim())
+  const zoneWarning = lacksZone ? checkZoneVariables(process.env) : null
   const { client, runner, options } = await openService(cluster, name, words, {
     ...flags,
     isService: false,
@@ -216,7 +218,7 @@ async function schedule(
     // The run is done even if a signal or the loss of the lock has followed the command's exit.
     if (await releaseAsDone(lock, output)) output.remark(`${subject}: done`)
   }
-  const { timeZone = 'UTC' } = flags
+  const { timeZone } = flags
   let subject: string | null = null
   const running = withFlagNames(() =>
     client.schedule(
@@ -235,11 +237,10 @@ async function schedule(
       },
     ),
   )
-  if (flags.timeZone === undefined && !isInterval(cron.trim()))
-    for (const warning of ignoredZoneWarnings(process.env)) output.remark(warning)
+  if (zoneWarning !== null) output.remark(zoneWarning)
   // The times depend on the job's history, and a signal must not have to wait for that read.
   void RunningSchedule.upcoming(running, nextRunsShown).then((times) => {
-    if (!runner.isStopping) for (const line of describeNextRuns(name, times, timeZone)) output.remark(line)
+    if (!runner.isStopping) for (const line of describeNextRuns(name, times, timeZone ?? 'UTC')) output.remark(line)
   })
   return runner.serve(running, RunningSchedule.whenEnded(running))
 }

@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { parseDuration } from '../../base/durations.ts'
 import { parseEndpointList } from '../../client/shared/endpoint-list.ts'
 import { isHoldfastError } from '../../client/shared/errors.ts'
+import { Failure } from './failures.ts'
 import { findLocalEndpoints } from './local-endpoints.ts'
 
 export interface ConnectionFlags {
@@ -42,6 +43,13 @@ export function withConnection(command: Command): Command {
       (line: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), line],
     )
     .option('--json', 'print results and errors as JSON', false)
+}
+
+/** Fails if the command line has one of these flags, which would be ignored. `when` completes "has no effect". */
+export function rejectFlags(command: Command, flags: readonly string[], when: string): void {
+  for (const option of command.options)
+    if (flags.includes(option.long ?? '') && command.getOptionValueSource(option.attributeName()) === 'cli')
+      throw new Failure('usage', `${option.long} has no effect ${when}. Nothing was done`)
 }
 
 /** Prints examples at the top of the command's help, because most readers look for them first. */
