@@ -1,4 +1,4 @@
-// Tests `holdfast schedule --drain` with real signals. shutdown.test.ts has its timing.
+// Tests the drain of `holdfast schedule` with real signals. shutdown.test.ts has its timing.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -14,7 +14,7 @@ t.teardown(() => cluster.stop())
 const here = environmentFor(...cluster.endpoints)
 
 /** Starts a run whose command exits with the code that `finish` gets, or with 0 on a signal. */
-async function startRun(t: Test, job: string, flags: readonly string[]) {
+async function startRun(t: Test, job: string, flags: readonly string[] = []) {
   const directory = temporaryDirectory(t)
   const script = `cd "$0"; trap 'echo signaled; exit 0' TERM INT; echo $$ >pid
     until [ -s code ]; do sleep 0.05; done; exit $(cat code)`
@@ -29,15 +29,15 @@ async function startRun(t: Test, job: string, flags: readonly string[]) {
 }
 
 t.test('a run finishes undisturbed after Ctrl-C, which signals the whole process group', async (t) => {
-  const { scheduler, finish } = await startRun(t, 'finished', ['--drain', '10m'])
+  const { scheduler, finish } = await startRun(t, 'finished')
   process.kill(-scheduler.pid, 'SIGINT')
-  await scheduler.waitForError('draining')
+  await scheduler.waitForError(/waiting for run \S+ of job finished .*--drain.*draining/s)
   finish(0)
   t.match(await scheduler.ended, { signal: 'SIGINT', out: /^$/, err: /attempt 1: done\n$/ })
 })
 
 t.test('a run that fails during the drain is reported, and left to another host', async (t) => {
-  const { scheduler, finish } = await startRun(t, 'failed', ['--drain', '10m', '--retry-delay', '0'])
+  const { scheduler, finish } = await startRun(t, 'failed', ['--retry-delay', '0'])
   scheduler.signal('SIGTERM')
   await scheduler.waitForError('draining')
   finish(7)
@@ -45,7 +45,7 @@ t.test('a run that fails during the drain is reported, and left to another host'
 })
 
 t.test('a second signal interrupts the run, which uses no attempt', async (t) => {
-  const { scheduler, failures } = await startRun(t, 'twice', ['--drain', '10m'])
+  const { scheduler, failures } = await startRun(t, 'twice')
   scheduler.signal('SIGTERM')
   await scheduler.waitForError('draining')
   scheduler.signal('SIGINT')
@@ -54,7 +54,7 @@ t.test('a second signal interrupts the run, which uses no attempt', async (t) =>
 })
 
 t.test('the loss of the lock stops the command during a drain', async (t) => {
-  const { scheduler } = await startRun(t, 'lost', ['--drain', '10m'])
+  const { scheduler } = await startRun(t, 'lost')
   scheduler.signal('SIGTERM')
   await scheduler.waitForError('draining')
   await endGrant(here.HOLDFAST_ENDPOINTS, 'lost', 'revoke')
@@ -62,7 +62,7 @@ t.test('the loss of the lock stops the command during a drain', async (t) => {
 })
 
 t.test('a run is not done if every process got the signal, as under the default KillMode of systemd', async (t) => {
-  const { scheduler, pid, failures } = await startRun(t, 'cgroup', ['--drain', '10m'])
+  const { scheduler, pid, failures } = await startRun(t, 'cgroup')
   const watchdog = watchdogOf(scheduler.pid)
   assert(watchdog !== null, 'the command has no watchdog')
   for (const target of [scheduler.pid, watchdog, pid]) process.kill(target, 'SIGTERM')
@@ -70,8 +70,15 @@ t.test('a run is not done if every process got the signal, as under the default 
   t.match(await failures(), /not counted.* stopped by SIGTERM\n/)
 })
 
-t.test('without --drain, a command that exits with 0 after SIGTERM causes a warning that names the flag', async (t) => {
-  const { scheduler } = await startRun(t, 'undrained', [])
+t.test('with --drain 0, a run is interrupted at once, and is not done although its command exits with 0', async (t) => {
+  const { scheduler } = await startRun(t, 'undrained', ['--drain', '0'])
   scheduler.signal('SIGTERM')
-  t.match(await scheduler.ended, { out: 'signaled\n', err: /may be executed again\. .*--drain/ })
+  t.match(await scheduler.ended, { out: 'signaled\n', err: /not done and may be executed again/ })
+})
+
+t.test('a run is interrupted at the end of --drain, which uses no attempt', async (t) => {
+  const { scheduler, failures } = await startRun(t, 'limited', ['--drain', '100ms'])
+  scheduler.signal('SIGTERM')
+  t.match(await scheduler.ended, { signal: 'SIGTERM', out: 'signaled\n', err: /did not finish within --drain/ })
+  t.match(await failures(), /not counted.* stopped by SIGTERM\n/)
 })

@@ -29,6 +29,7 @@ t.test('a late key stops neither the running command nor the later runs', async 
   await scheduler.waitForError('valid again')
   await scheduler.waitForOutput('begun\nbegun')
   scheduler.signal('SIGTERM')
+  scheduler.signal('SIGUSR1')
   t.match(await scheduler.ended, { signal: 'SIGTERM' })
 })
 

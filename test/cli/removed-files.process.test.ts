@@ -26,7 +26,7 @@ function withRuntime(t: Test, script: string): Record<string, string> {
 }
 
 t.test('a scheduler whose Node.js has been removed exits, and its run loses no attempt', async (t) => {
-  const args = ['schedule', 'job', '@daily', '--catch-up', '48h', '--drain', '10m', '--', 'true']
+  const args = ['schedule', 'job', '@daily', '--catch-up', '48h', '--', 'true']
   t.match(await holdfast(t, args, withRuntime(t, 'rm "$0"')), { code: 126, err: /ENOENT\. Start holdfast again\n$/ })
   t.match((await holdfast(t, ['runs', 'job', '--failures'], here)).out, /not counted/)
 })

@@ -42,7 +42,7 @@ function startWithFullStderr(t: Test, args: readonly string[]) {
 
 for (const [lock, ...args] of [
   ['leader', 'elect', 'leader'],
-  ['job', 'schedule', 'job', '@daily', '--catch-up', '48h'],
+  ['job', 'schedule', 'job', '@daily', '--catch-up', '48h', '--drain', '100ms'],
   ['group/partitions/0', 'work', 'group', '-n', '1'],
 ] as const)
   t.test(`${args[0]} starts its command, releases its lock and ends while stderr is full`, concurrent(), async (t) => {

@@ -53,6 +53,8 @@ t.test(
       '1h',
       '--retry-delay',
       '0',
+      '--drain',
+      '0',
       '--',
       'sh',
       '-c',
@@ -89,7 +91,7 @@ t.test('SIGHUP stops a worker, but with --forward-reload it reloads a server beh
 })
 
 t.test('a shutdown that uses the only attempt names the run and the signal', async (t) => {
-  const options = ['--catch-up', '48h', '--max-attempts', '1']
+  const options = ['--catch-up', '48h', '--max-attempts', '1', '--drain', '0']
   const only = start(
     t,
     ['schedule', 'mail', '@daily', ...options, '--', 'sh', '-c', 'echo begun; exec sleep 600'],

@@ -73,7 +73,7 @@ const nextRunsShown = 3
 export function addSchedule(program: Command): void {
   const command = withExamples(
     program.command('schedule'),
-    "holdfast schedule report '0 2 * * *' --time-zone Europe/Berlin --max-attempts 8 --drain 10m -- ./report.sh",
+    "holdfast schedule report '0 2 * * *' --time-zone Europe/Berlin --max-attempts 8 -- ./report.sh",
     "holdfast schedule sync '*/5 * * * *' --max-hold 4m --drain 4m --catch-up 5m -- ./sync.sh",
   )
     .summary('run a command on a cron schedule, on one host at a time')
@@ -90,8 +90,8 @@ export function addSchedule(program: Command): void {
     )
     .option(
       '--drain <duration>',
-      'at shutdown, let a running command finish for up to this time; a second signal ends the wait (default: 0)',
-      duration({ maxMs: ttlMaxMs }),
+      'at shutdown, wait at most this long for a run to finish; 0 interrupts it at once (default: forever)',
+      (text: string) => (text === 'forever' ? Infinity : duration({ maxMs: ttlMaxMs })(text)),
     )
     .option(
       '--catch-up <duration>',
@@ -169,9 +169,12 @@ function addServiceFlags(command: Command, kind: { readonly isService: boolean }
 const scheduleDetails = `
 A run is done when the command exits with 0. HOLDFAST_ONCE has the name of the
 run, which is its scheduled time in UTC, and HOLDFAST_ATTEMPT the attempt.
-Failed attempts and missed runs are reported on stderr. A run that is stopped
-by a signal to holdfast is executed again, so set --drain to let it finish
-first. With systemd, that needs KillMode=mixed.
+Failed attempts and missed runs are reported on stderr.
+
+A signal to stop holdfast lets the current run finish first. A second signal or
+the end of --drain interrupts the run, which is then executed again. Keep
+--drain below the time after which your service manager kills holdfast. With
+systemd, set KillMode=mixed.
 
 By default, a run gets three attempts on all hosts together, 15 and 30 seconds
 apart. With --max-attempts 8, they span 32 minutes. They end when the next run
@@ -187,10 +190,10 @@ after its command has exited, or has been killed at the end of --grace.
 `
 
 const commonDetails = `
-SIGINT, SIGTERM, SIGHUP and SIGQUIT stop holdfast: its commands get SIGTERM, and
-SIGKILL after --grace. SIGUSR1 and SIGUSR2 are forwarded, as is SIGHUP with
---forward-reload. See \`holdfast run --help\` for lost locks, the other
-environment variables and the exit codes.`
+SIGINT, SIGTERM, SIGHUP and SIGQUIT stop holdfast. An interrupted command gets
+SIGTERM, and SIGKILL after --grace. SIGUSR1 and SIGUSR2 are forwarded, as is
+SIGHUP with --forward-reload. See \`holdfast run --help\` for lost locks, the
+other environment variables and the exit codes.`
 
 async function schedule(
   cluster: Cluster,
@@ -210,7 +213,7 @@ async function schedule(
   const { client, runner, options } = await openService(cluster, name, words, {
     ...flags,
     isService: false,
-    drainMs: flags.drain ?? 0,
+    drainMs: flags.drain ?? Infinity,
   })
   const execute = async (lock: ClientLock, subject: string): Promise<void> => {
     if ((await runner.execute({ lock, subject })) === 'expiring')

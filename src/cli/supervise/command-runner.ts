@@ -39,6 +39,8 @@ export interface Execution {
 export class CommandRunner {
   readonly #options: RunnerOptions
   readonly #running = new Set<SupervisedCommand>()
+  /** The locks of all executions, including those whose commands are still being started. */
+  readonly #locks = new Set<ClientLock>()
   readonly #shutdown: Shutdown
   readonly #keyRotation: KeyRotation | null
   /** The error that ends this process. */
@@ -49,8 +51,10 @@ export class CommandRunner {
     const warn = (message: string): void => output.remark(message)
     const time = { ...systemTimers, clock: systemClock }
     const hasRunningCommands = (): boolean => this.#running.size > 0
+    const runs = (): readonly string[] =>
+      [...this.#locks].flatMap(({ name, run }) => (run === null ? [] : printable(`run ${run.name} of job ${name}`)))
     this.#options = options
-    this.#shutdown = new Shutdown({ requested: signals.ended, drainMs, timers: time, warn })
+    this.#shutdown = new Shutdown({ requested: signals.ended, drainMs, runs, timers: time, warn })
     this.#keyRotation = probeKey && new KeyRotation({ probe: probeKey, hasRunningCommands, time, warn })
     signals.deliverTo((signal) => this.#handle(signal))
   }
@@ -69,6 +73,7 @@ export class CommandRunner {
    * `expiring` if it was stopped before the deadline of a lock that is not lost yet. Otherwise it rejects.
    */
   async execute(execution: Execution): Promise<'done' | 'expiring'> {
+    this.#locks.add(execution.lock)
     try {
       return await this.#supervise(execution)
     } catch (error) {
@@ -78,6 +83,8 @@ export class CommandRunner {
       // The fault is this host's, so the run passes on as at a shutdown, without using an attempt.
       this.#shutdown.interrupt()
       throw execution.lock.signal.reason ?? error
+    } finally {
+      this.#locks.delete(execution.lock)
     }
   }
 
@@ -112,10 +119,7 @@ export class CommandRunner {
     else
       warn(`${supervised.isKilled ? 'killed with SIGKILL' : 'stopped'}, because ${printable(this.#whyStopped(lock))}`)
     if (lock.run !== null && supervised.exitCode === 0 && this.#isShutdown(lock))
-      warn(
-        'the command exited with 0 after SIGTERM, so its run does not count as done and may be executed again. ' +
-          'To let a run finish, set --drain to more than it takes',
-      )
+      warn('the command exited with 0, but its run was interrupted, so it is not done and may be executed again')
     lock.signal.throwIfAborted()
     return 'expiring'
   }
@@ -148,7 +152,7 @@ export class CommandRunner {
     if (drainMs === 0 || !(await watchdog.wasSignaled()) || !signals.ended.aborted) return
     warn(
       'the signal was also sent to the child processes of holdfast, so the run does not count as done. ' +
-        'For --drain, signal only holdfast itself; with systemd, set KillMode=mixed',
+        'To let a run finish, signal only holdfast itself; with systemd, set KillMode=mixed',
     )
     this.#shutdown.interrupt()
     throw this.interrupted.reason

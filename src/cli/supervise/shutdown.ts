@@ -1,5 +1,5 @@
-// The stages in which `schedule` and `work` stop. Without `--drain`, their commands are interrupted at once. With it, a
-// running command is left alone until the time limit or a second signal.
+// The stages in which `schedule` and `work` stop. A scheduled run is left alone until it ends, a second signal arrives or
+// the time of `--drain` is up. Partitions have no drain, so their commands are interrupted at once.
 import type { Timer, Timers } from '../../client/shared/clock.ts'
 import { durationText } from '../output/durations.ts'
 
@@ -13,6 +13,8 @@ export interface ShutdownOptions {
   /** Starts the shutdown. Its reason becomes that of the interruption. */
   readonly requested: AbortSignal
   readonly drainMs: number
+  /** Names the runs in progress. */
+  readonly runs: () => readonly string[]
   readonly timers: Timers
   readonly warn: (message: string) => void
 }
@@ -21,7 +23,7 @@ export class Shutdown implements Disposable {
   readonly #options: ShutdownOptions
   readonly #interruption = new AbortController()
   #stage: 'serving' | 'merging signals' | 'draining' | 'ended' = 'serving'
-  #timers: readonly Timer[] = []
+  readonly #timers: Timer[] = []
 
   constructor(options: ShutdownOptions) {
     this.#options = options
@@ -53,20 +55,26 @@ export class Shutdown implements Disposable {
   }
 
   #start(): void {
-    const { drainMs, timers, warn } = this.#options
+    const { drainMs, runs, timers, warn } = this.#options
     if (this.#stage !== 'serving') return
     if (drainMs === 0) return this.interrupt()
-    const limit = durationText(drainMs)
+    for (const run of runs())
+      warn(
+        drainMs === Infinity
+          ? `waiting for ${run} to finish before stopping. Set --drain to limit this wait`
+          : `waiting up to ${durationText(drainMs)} (--drain) for ${run} to finish before stopping`,
+      )
     this.#stage = 'merging signals'
-    this.#timers = [
-      timers.setTimer(duplicateSignalMs, () => {
-        this.#stage = 'draining'
-        warn(`draining: no new run starts, and a running command has up to ${limit} to finish. Another signal stops it`)
-      }),
-      timers.setTimer(drainMs, () => {
-        warn(`the drain reached its limit of ${limit}. Increase --drain if runs take longer`)
-        this.interrupt()
-      }),
-    ]
+    const acceptSignals = (): void => {
+      this.#stage = 'draining'
+      if (runs().length > 0) warn('draining: no new run starts, and another signal interrupts the current one')
+    }
+    const reachLimit = (): void => {
+      for (const run of runs())
+        warn(`${run} did not finish within --drain (${durationText(drainMs)}), and is interrupted`)
+      this.interrupt()
+    }
+    this.#timers.push(timers.setTimer(duplicateSignalMs, acceptSignals))
+    if (drainMs < Infinity) this.#timers.push(timers.setTimer(drainMs, reachLimit))
   }
 }
