@@ -1,10 +1,12 @@
 // Simulates disaster recovery at the end of a run. New clusters are bootstrapped from backups of the lost cluster and
-// of each other, and each is lost in turn. Each must start above every token and sequence number issued before (S2).
+// of each other, or without a backup, and each is lost in turn. Each must start above every token and sequence number
+// issued before (S2).
 // Some bootstraps are partitioned and finish only after another cluster was restored elsewhere and lost. Such a cluster
 // can only log a warning, and the operator has to start over. Others are recovered from the survivor of a cluster that
 // lost its quorum under load (disasters.ts).
 import { assert } from '../../../src/base/assert.ts'
 import type { FirstCounters } from '../../../src/lockfsm/state/state.ts'
+import { firstCounters } from '../../../src/node/membership/first-counters.ts'
 import { toRestorable } from '../../../src/node/membership/restore.ts'
 import type { Restorable } from '../../../src/node/membership/restore.ts'
 import type { Random } from '../../support/random.ts'
@@ -70,7 +72,8 @@ function settle(lost: World, site: World, random: Random): void {
 function restore(lost: World, globals: GlobalState, random: Random, name: string): void {
   globals.now += random.between(10_000, 3_600_000)
   let beganAt = globals.now
-  const backup = random.pick(globals.backups)
+  const kept = random.pick(globals.backups)
+  const backup = random.fork('lost backups').chance(0.3) ? null : kept
   const site: World = new World(
     `${lost.random.fork(name).next()}`,
     { ...lost.scenario, clients: 0, faults: [], bootstrapWipes: 0, restores: 0 },
@@ -81,7 +84,7 @@ function restore(lost: World, globals: GlobalState, random: Random, name: string
       restored: { backup, wallClock: () => beganAt + site.timeline.now },
     },
   )
-  checkCarriedState(site, backup)
+  if (backup !== null) checkCarriedState(site, backup)
   let isWarned = false
   site.onReport = ({ message }) => {
     isWarned ||= message.startsWith('bootstrapping this cluster took a long time')
@@ -101,19 +104,17 @@ function restore(lost: World, globals: GlobalState, random: Random, name: string
     })
   }
   assert(bootstrap(site), 'L3: no cluster was founded from a backup')
-  const first = site.machines.find(({ node }) => node?.bootstrapRecord !== null)?.node?.bootstrapRecord?.restored
-  const isAbove =
-    first !== null &&
-    first !== undefined &&
-    first.firstToken >= globals.issued.token &&
-    first.firstSequence >= globals.issued.sequence
+  const record = site.machines.find(({ node }) => node?.bootstrapRecord !== null)?.node?.bootstrapRecord
+  assert(record !== null && record !== undefined, 'a bootstrapped cluster has a record')
+  const first = firstCounters(record)
+  const isAbove = first.token >= globals.issued.token && first.sequence >= globals.issued.sequence
   // A member fixes its counters when it first reaches a peer. Before the partition ends, only a flapping link allows that.
   const mayHaveEarlyCounters = site.scenario.bootstrapNetworkFaults || site.machines.length === 1
   if (!isAbove && isWarned && mayHaveEarlyCounters) {
     globals.now = beganAt + site.timeline.now
     return
   }
-  assert(isAbove, () => `S2: a restored cluster begins at token ${first?.firstToken}, after ${globals.issued.token}`)
+  assert(isAbove, () => `S2: a restored cluster begins at token ${first.token}, after ${globals.issued.token}`)
   backUp(site, globals, random)
   // A restarted node must recover the first counters from the bootstrap record or its log.
   random.pick(site.machines).crash(false)

@@ -63,9 +63,9 @@ export interface WorldOverrides {
   /** Selects different random delays for frames, writes and turns. 0 gives the seed's own delays. */
   readonly noise: number
   /**
-   * The backup from which the cluster is bootstrapped, and the wall clock of its machines; null for an empty cluster.
+   * For a cluster that replaces a lost one: its backup, if any, and the wall clock of its machines. Others count from 1.
    */
-  readonly restored?: { readonly backup: Restorable; readonly wallClock: () => number } | null
+  readonly restored?: { readonly backup: Restorable | null; readonly wallClock: () => number } | null
 }
 
 const drawn: WorldOverrides = { events: null, noise: 0 }
@@ -193,7 +193,7 @@ export class World {
     this.hasIdentities = scenario.isModeled !== true && this.random.fork('identities').chance(0.4)
     for (const [name, permissions] of Object.entries(sharedIdentities))
       this.frontend.services.addIdentity(name, permissions)
-    this.frontend.services.isFileFinal = (overrides.restored?.backup.identities ?? null) !== null
+    this.frontend.services.isFileFinal = (overrides.restored?.backup?.identities ?? null) !== null
     this.frontend.slowResponses = { chance: scenario.slowResponseChance, msMax: 10_000 }
     this.frontend.slowHangUps = { chance: scenario.slowHangUpChance, msMax: 10_000 }
     this.locks = Array.from({ length: scenario.locks }, (_, number) => asLockName(`lock ${number}`))
@@ -324,6 +324,7 @@ export class World {
           limits: limitsOf(this.scenario),
           diskLowBytes: 1,
           restored: restored?.backup ?? null,
+          countsFromClock: restored !== null,
           compaction: this.scenario.compaction,
           raft: { ...raftOptions, appendBytesMax: this.scenario.appendBytesMax },
         },
