@@ -35,8 +35,8 @@ IF_CANCELED = "also waits when other code cancels the block"
 
 # For each way to submit work: the rule for a job in a pool, for a thread, and for a daemon thread.
 TABLE = {
-    "by_block": (IF_STOPPED, IF_STOPPED, NEVER),
-    "by_subtask": (IF_STOPPED, IF_STOPPED, NEVER),
+    "by_block": (IF_CANCELED, IF_STOPPED, NEVER),
+    "by_subtask": (IF_CANCELED, IF_STOPPED, NEVER),
     "by_block_using_lock": (IF_CANCELED, IF_CANCELED, IF_CANCELED),
     "by_other_task": (UNLESS_OPTION, UNLESS_OPTION, NEVER),
     "by_other_task_using_lock": (IF_CANCELED, IF_CANCELED, IF_CANCELED),
@@ -45,7 +45,7 @@ TABLE = {
     "before_block": (NEVER, NEVER, NEVER),
     "already_finished": (NEVER, NEVER, NEVER),
 }
-# A partition waits for these beyond its deadline.
+# The lease is renewed for these.
 OWN_JOBS = ("by_block", "by_subtask", "by_block_using_lock", "by_other_task_using_lock")
 OWN_THREADS = ("by_block_using_lock",)
 
@@ -64,8 +64,11 @@ SPECIAL_CASES = {
     "by_nested_block_that_ended": IF_STOPPED,
     "by_job_of_block": IF_STOPPED,
 }
+# The client cannot tell that these come from the block.
+UNMARKED_CASES = ("by_subtask_with_empty_context", "by_block_that_other_task_entered")
 
 STOPS = ("close", "revocation", "handover", "cancellation", "return")
+RENEWING_STOPS = ("close", "handover", "cancellation")
 
 
 async def in_new_thread(function, *, daemon):
@@ -129,11 +132,13 @@ def cells():
             continue
         column = {"thread": 1, "daemon_thread": 2}.get(kind, 0)
         expected = expected_result(TABLE[way][column], stop, delegates_work)
-        if stop == "handover" and way in (OWN_JOBS if column == 0 else OWN_THREADS):
+        if stop in RENEWING_STOPS and way in (OWN_JOBS if column == 0 else OWN_THREADS):
             expected = "waits beyond the deadline"
         yield kind, way, stop, delegates_work, expected
     for (way, rule), delegates_work in itertools.product(SPECIAL_CASES.items(), (True, False)):
-        yield "to_thread", way, "close", delegates_work, expected_result(rule, "close", delegates_work)
+        is_own = rule == IF_STOPPED and way not in UNMARKED_CASES
+        expected = "waits beyond the deadline" if is_own else expected_result(rule, "close", delegates_work)
+        yield "to_thread", way, "close", delegates_work, expected
 
 
 def is_in_ci(kind, way, stop, delegates_work):
@@ -349,6 +354,13 @@ class Observer:
             await self._next_heartbeat(lock, after=350)
         return await self.waits_for_own_work(lock)
 
+    async def is_renewed(self, lock):
+        if not lock._request.needs_lease():
+            return False
+        for _ in range(3):
+            await self._next_heartbeat(lock, after=250)
+        return self.is_held(lock)
+
     async def waits_for_own_work(self, lock):
         await self._is_held_at(lock, f"the work of {lock.name!r} has not stopped")
         await self._next_heartbeat(lock, after=200)
@@ -399,6 +411,8 @@ def test_table(url, name, tmp_path, operator, clock, observer, run, kind, way, s
             return "passes on"
         if stop == "handover" and await observer.waits_beyond_deadline(scene.lock):
             return "waits beyond the deadline"
+        if stop in ("close", "cancellation") and await observer.is_renewed(scene.lock):
+            return "waits beyond the deadline"
         return "waits"
 
     async def main():
@@ -414,6 +428,45 @@ def test_table(url, name, tmp_path, operator, clock, observer, run, kind, way, s
             await observer.passes_on(scene.lock)
 
     run(main())
+
+
+async def test_closing_waits_for_the_job_of_a_canceled_block_without_a_limit(url, name, tmp_path, observer):
+    client = holdfast.AsyncClient(url, ttl=600, timeout=300)
+    async with contextlib.aclosing(Scene(client, name, tmp_path, kind="to_thread")) as scene:
+        await scene.by_block()
+        await scene.step.started()
+        closing = scene.spawn(client.close())
+        assert await observer.waits(scene.lock)
+        assert await observer.is_renewed(scene.lock)
+        await until_async(lambda: client._process.has_reported_wait)
+        assert not closing.done()
+        scene.step.let_end()
+        await closing
+        assert not observer.is_held(scene.lock)
+
+
+async def test_a_canceled_block_is_not_renewed_for_an_idle_thread(
+    async_client, clock, name, tmp_path, observer, caplog
+):
+    tasks = queue.Queue()
+
+    def write():
+        while task := tasks.get():
+            scene.lock.check()
+            task()
+
+    async with contextlib.aclosing(Scene(async_client, name, tmp_path, kind=None)) as scene:
+        tasks.put(scene.step.run)
+        try:
+            await scene.enter(threading.Thread(target=write).start)
+            await scene.step.started()
+            scene.block.cancel()
+            assert await observer.waits(scene.lock)
+            assert await observer.is_renewed(scene.lock)
+            scene.step.let_end()
+            await until_async(lambda: clock.advance(10) or "was left to expire" in caplog.text)
+        finally:
+            tasks.put(None)
 
 
 async def test_a_job_that_is_submitted_after_the_block_delays_nothing(async_client, clock, name, tmp_path, observer):

@@ -455,7 +455,7 @@ def _outlasting_threads(request: Request, *, delegates_work: bool) -> Iterator[N
         if request.must_stop() or (cancellation is not None and _STOP_MESSAGE in cancellation.args):
             leftover = block_work.possible_work()
         elif cancellation is not None:
-            leftover = block_work.users()
+            leftover = block_work.known_work()
         else:
             leftover = Leftover()
         request.end_block(block_work, leftover)

@@ -9,6 +9,7 @@ import math
 import queue
 import secrets
 import threading
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from ._activity import background_interval
@@ -16,6 +17,7 @@ from ._clock import backoff, now
 from ._errors import ClientClosed, HoldfastError, LockBusy, LockLost, Unavailable, logger
 from ._lease import deadline_in
 from ._states import ProtocolState
+from ._tracking.idle_threads import IdleTimer
 from ._transport import Call, Json, LaneName, Response, lock_path
 
 if TYPE_CHECKING:
@@ -48,6 +50,8 @@ class LockProtocol:
         # Whether the cluster may have queued or granted a request with that ID.
         self._may_exist = False
         self._renew_at = math.inf
+        self._renewal_failures = 0
+        self._idle_timer = IdleTimer()
 
     def run(self) -> None:
         request = self._request
@@ -157,26 +161,38 @@ class LockProtocol:
     def _keep_alive(self) -> None:
         """Renews the lease until the caller has left or the lock is lost."""
         request = self._request
-        failures = 0
         while not request.has_caller_left() and request.detect_loss() is None:
-            if now() < self._renew_at and not self._transport.router.claim_refresh():
+            if now() >= self._renew_at or self._transport.router.claim_refresh():
+                self._try_to_renew()
+            else:
                 interval = min(background_interval(), request.remaining() or math.inf)
                 request.work_calls.sleep(min(self._renew_at - now(), interval))
-                continue
-            try:
-                self._extend(self._renew(request.grant, self._lease.stop_at))
-                failures = 0
-            except LockLost as loss:
-                request.lose(loss)
-            except ClientClosed:
-                break
-            except Exception as error:
-                # The lease is still valid. A denied key may be replaced in its file before the deadline.
-                failures += 1
-                self._lease.renewal_failure = str(error)
-                self._renew_at = now() + backoff(failures, first=0.1, longest=1)
-                if failures == 1:
-                    logger.warning("could not renew lock %r: %s", self._name, error)
+
+    def _keep_for_own_work(self) -> bool:
+        """Renews the lease if that is due, and a canceled block's own work is busy. Returns whether it is valid."""
+        request = self._request
+        if request.own_work.is_running() and request.detect_loss() is None:
+            is_idle = self._idle_timer.measure(request.own_work.unfinished()) >= self._lease.ttl / 2
+            if not is_idle and now() >= self._renew_at:
+                self._try_to_renew()
+        return now() < self._lease.deadline
+
+    def _try_to_renew(self) -> None:
+        try:
+            self._extend(self._renew(self._request.grant, self._lease.stop_at))
+            self._renewal_failures = 0
+        except LockLost as loss:
+            self._request.lose(loss)
+        except ClientClosed:
+            # The caller has left, or a closing client has given up on its work.
+            pass
+        except Exception as error:
+            # The lease is still valid. A denied key may be replaced in its file before the deadline.
+            self._renewal_failures += 1
+            self._lease.renewal_failure = str(error)
+            self._renew_at = now() + backoff(self._renewal_failures, first=0.1, longest=1)
+            if self._renewal_failures == 1:
+                logger.warning("could not renew lock %r: %s", self._name, error)
 
     def _renew(self, grant: Json, until: float) -> Response:
         return self._call(self._token_call("renew", grant), until)
@@ -203,12 +219,12 @@ class LockProtocol:
             if loss.ended_by is None or not request.wait_for(request.has_caller_left, self._lease.deadline - now()):
                 self._release_lost()
                 return
-        if not request.is_abandoned and self._outlast_leftover(self._lease.deadline):
+        if self._outlast_leftover(self._keep_for_own_work) and not request.is_abandoned:
             self._release()
 
-    def _outlast_leftover(self, until: float) -> bool:
+    def _outlast_leftover(self, may_continue: Callable[[], bool]) -> bool:
         """Waits for the work that has outlived the block. Returns False if it has not ended in time."""
-        if self._request.leftover.wait(self._name, until):
+        if self._request.leftover.wait(self._name, may_continue):
             return True
         logger.warning("lock %r was left to expire, because a thread may still work under it", self._name)
         return False
@@ -261,7 +277,7 @@ class LockProtocol:
             if request.handover_calls.is_canceled or now() >= until:
                 return
             request.work_calls.sleep(background_interval())
-        if not self._outlast_leftover(until):
+        if not self._outlast_leftover(lambda: now() < until):
             return
         for duration in _LOST_RELEASE_GRACE, _RELEASE_RETRY:
             try:
@@ -285,8 +301,10 @@ class LockProtocol:
         return Call("POST", path, token | (fields or {}), token, cluster=self._request.cluster, lane=lane)
 
     def _call(self, call: Call, until: float) -> Response:
-        """Makes a call that is canceled when the caller leaves."""
-        return self._transport.call(call, until=until, cancellation=self._request.work_calls)
+        """Makes a call that is canceled when the caller leaves, unless it leaves work behind that needs the lease."""
+        request = self._request
+        cancellation = request.handover_calls if request.own_work.work else request.work_calls
+        return self._transport.call(call, until=until, cancellation=cancellation)
 
     def _call_to_completion(self, call: Call) -> Response:
         """Makes a call that gets the client's whole timeout, even if the client closes."""

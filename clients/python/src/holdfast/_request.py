@@ -64,6 +64,8 @@ class Request(Activity):
         self.block_work: BlockWork | None = None
         # Work that outlives the block. The release waits for it.
         self.leftover = Leftover()
+        # The part of it that certainly runs for the block. The lease is renewed for it.
+        self.own_work = Leftover()
         # What the release reports about a run.
         self.outcome: Json = {}
         self.has_raised = False
@@ -101,6 +103,10 @@ class Request(Activity):
 
     def has_caller_left(self) -> bool:
         return self.caller_state in (CallerState.FINISHED, CallerState.GAVE_UP)
+
+    def needs_lease(self) -> bool:
+        """Whether the caller, or work that has outlived its block, may still rely on the lock."""
+        return not self.has_caller_left() or self.own_work.is_running()
 
     def tokens(self) -> dict[str, int]:
         """Returns the token of each granted lock."""
@@ -187,6 +193,8 @@ class Request(Activity):
         self.block_work = None
         if not self.has_caller_left():
             self.leftover = leftover
+            if leftover.work:
+                self.own_work = block_work.own_work()
 
     def finish(self, error: BaseException | None) -> None:
         """Ends the caller's side, after the wait or the work has returned or raised `error`."""
@@ -264,14 +272,15 @@ class Request(Activity):
     def is_working(self) -> bool:
         # A task whose event loop has been closed never continues.
         is_stranded = isinstance(self.holder, asyncio.Task) and self.holder.get_loop().is_closed()
-        return self.holder is not None and not is_stranded and self._is_held()
+        is_in_block = self.caller_state is CallerState.WORKING and self.holder is not None and not is_stranded
+        return (is_in_block or self.own_work.is_running()) and self._is_valid()
 
     def is_held_manually(self) -> bool:
         """Whether the lock is from `acquire`. Only its holder knows when the work under it has ended."""
-        return self.holder is None and self._is_held()
+        return self.caller_state is CallerState.WORKING and self.holder is None and self._is_valid()
 
-    def _is_held(self) -> bool:
-        return not self.is_inherited() and self.caller_state is CallerState.WORKING and self.detect_loss() is None
+    def _is_valid(self) -> bool:
+        return not self.is_inherited() and self.detect_loss() is None
 
     def depends_on(self, caller: object) -> bool:
         return self.holder is caller and not self.has_caller_left()
@@ -288,7 +297,7 @@ class Request(Activity):
         return self.protocol_state in (ProtocolState.NEW, ProtocolState.RETRYING_LOST, ProtocolState.ENDED)
 
     def abandon(self) -> None:
-        if not self.has_caller_left():
+        if self.needs_lease():
             self.is_abandoned = True
             cause = "before its holder released it" if self.holder is None else "and the work did not stop"
             self.lose(LockLost(f"the client was closed {cause}, so it is left to expire"))
@@ -319,7 +328,7 @@ class Request(Activity):
     def detect_loss(self) -> LockLost | None:
         """Checks the clock and the cluster, and returns the loss if there is one."""
         with self._changed:
-            if self.loss is None and self.grant and not self.has_caller_left():
+            if self.loss is None and self.grant and self.needs_lease():
                 if self.transport.router.has_left(self.cluster):
                     self.lose(LockLost("the endpoints now belong to a different cluster"))
                 elif (expiry := self.lease.expiry()) is not None:

@@ -1,4 +1,4 @@
-"""Recognizes the threads that a partition has left waiting for their next task, which may never come.
+"""Recognizes the threads that a block or a partition has left waiting for their next task, which may never come.
 
 A thread does not announce that it is idle, and one that sleeps or waits for an event may be in the middle of a task. So
 only one case counts: the thread's own function stays in a single call of `Queue.get`. A deeper call does not count,

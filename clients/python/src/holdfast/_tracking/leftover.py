@@ -4,11 +4,12 @@ Canceling `await asyncio.to_thread(...)` ends the await but not the function. Wh
 selects from the unfinished jobs and threads that `submissions` has recorded. Later submissions never count.
 
     selection       what waits for it                             for how long
-    users           a block that other code has canceled          until the deadline
+    known_work      a block that other code has canceled          until the deadline
     possible_work   a block that the client has stopped           until the deadline
-    own_work        a partition, however its block has ended      until it has ended or is idle
+    own_work        either, and a partition however it has ended  until it has ended or is idle
 
-The first two can include a thread that is idle or a job that is unrelated, and so their waits need a limit.
+The first two can include a thread that is idle or a job that is unrelated, and so their waits need a limit. Only
+`own_work` keeps the lease renewed.
 """
 
 import math
@@ -47,14 +48,14 @@ class Leftover:
     def is_running(self) -> bool:
         return any(map(is_unfinished, self.work))
 
-    def wait(self, lock: str, until: float) -> bool:
-        """Returns False if the work has not ended by the time `until`."""
+    def wait(self, lock: str, may_continue: Callable[[], bool]) -> bool:
+        """Returns False if `may_continue` does so before the work has ended."""
         warn_at = now() + _WARN_AFTER
         while self.is_running():
             if now() >= warn_at:
                 warn_at = math.inf
                 logger.warning("the release of lock %r waits for %s%s", lock, str(self), self.advice)
-            if now() >= until:
+            if not may_continue():
                 return False
             time.sleep(_CHECK_INTERVAL)
         return True
@@ -79,9 +80,9 @@ class BlockWork:
         # If one task enters a block for another, as `wait_for` does before Python 3.12, the work lacks the mark.
         self._is_marked = leave_block(self._serial)
 
-    def users(self) -> Leftover:
-        """Selects the work that has asked whether the lock is held."""
-        return Leftover(_select(lambda work, _: work in self._users))
+    def known_work(self) -> Leftover:
+        """Selects the block's own work, and all work that has asked whether the lock is held."""
+        return Leftover(_select(lambda work, submission: work in self._users or self._is_own(work, submission)))
 
     def possible_work(self) -> Leftover:
         """Selects the users, and all work that the block may have started or delegated."""
