@@ -294,6 +294,7 @@ def test_closing_waits_for_a_failed_release_beyond_the_deadline_only_for_a_run(u
         raise ConnectionResetError
 
     def release_in_outage(lock):
+        lock.mark_done()
         with pytest.MonkeyPatch.context() as outage:
             outage.setattr(socket.socket, "send", fail_slowly)
             with pytest.raises(holdfast.Unavailable):

@@ -163,9 +163,7 @@ def test_a_drain_of_zero_interrupts_the_run_at_once(client, operator, name, capl
     start(client, name, drain=0)
     client.close()
     assert_interrupted(operator, name)
-    [warning] = caplog.messages
-    assert "can be executed again" in warning
-    assert "lock.mark_done()" in warning
+    assert caplog.messages == []
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,7 @@
 """A run whose work is complete is recorded as done, despite a shutdown, a later exception or an outage."""
 
 import asyncio
+import json
 import socket
 import threading
 
@@ -42,14 +43,13 @@ def test_a_marked_run_is_done_although_its_work_raises(client, operator, name):
     assert is_done(operator, name)
 
 
-def test_work_can_mark_its_run_after_it_was_told_to_stop(client, operator, name, caplog):
+def test_work_can_mark_its_run_after_it_was_told_to_stop(client, operator, name):
     def work(lock):
         client.close()
         lock.mark_done()
 
     assert client.once(name, "only", work).ran
     assert is_done(operator, name)
-    assert "executed again" not in caplog.text
 
 
 def test_a_lost_lock_overrules_the_mark(client, clock, operator, name):
@@ -74,6 +74,52 @@ def test_a_mark_after_the_release_is_rejected(client, name):
         client.once(name, "only", work)
     with pytest.raises(holdfast.LockLost, match="was released"):
         caught.value.args[0].mark_done()
+
+
+def release_in_finally(lock):
+    try:
+        raise KeyError
+    finally:
+        lock.release()
+
+
+@pytest.fixture
+def releases():
+    return []
+
+
+@pytest.fixture
+def gateway(serve, url, releases):
+    def record(request):
+        if request.path.endswith("/release"):
+            releases.append(json.loads(request.content))
+        request.forward(url)
+
+    return serve(record)
+
+
+def test_a_manual_release_reports_no_outcome_and_raises(gateway, releases, operator, name):
+    expected = pytest.raises(RuntimeError, match=r"released without an outcome.*lock\.mark_done\(\)")
+    with holdfast.Client(gateway.url, ttl=600, timeout=600) as client, expected:
+        client.once(name, "only", release_in_finally)
+    assert operator.is_free(name)
+    assert list(releases[0]) == ["token"]
+
+
+async def test_an_asyncio_run_that_hides_the_error_of_its_release_still_raises(gateway, releases, name):
+    async def work(lock):
+        with pytest.raises(RuntimeError, match="released without an outcome"):
+            await lock.release()
+
+    async with holdfast.AsyncClient(gateway.url, ttl=600, timeout=600) as client:
+        with pytest.raises(RuntimeError, match="released without an outcome"):
+            await client.once(name, "only", work)
+    assert list(releases[0]) == ["token"]
+
+
+def test_a_marked_run_can_be_released_early(client, operator, name):
+    assert client.once(name, "only", lambda lock: (lock.mark_done(), lock.release())).ran
+    assert is_done(operator, name)
 
 
 def test_a_mark_has_no_effect_on_another_lock(client, operator, name):

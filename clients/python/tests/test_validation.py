@@ -106,9 +106,62 @@ def test_an_invalid_run_is_rejected(client, name, run, work, message):
         client.once(name, run, work)
 
 
+class Observable:
+    def subscribe(self):
+        pass
+
+
+async def async_generator():
+    yield
+
+
+@pytest.mark.parametrize(
+    "work",
+    [
+        lambda lock: generator(lock),
+        lambda lock: async_generator(),
+        lambda lock: map(print, [1]),
+        lambda lock: Observable(),
+    ],
+    ids=["generator", "async generator", "map", "observable"],
+)
+async def test_a_lazy_result_fails_the_call_and_its_attempt(client, async_client, operator, name, work):
+    async def async_work(lock):
+        return work(lock)
+
+    with rejected(TypeError, "^the work returned a lazy"):
+        client.once(name, "only", work, retry_delay=0)
+    with rejected(TypeError, "^the work returned a lazy"):
+        await async_client.once(name, "only", async_work, retry_delay=0)
+    assert operator.counted_failures(name) == [True, True]
+    with rejected(TypeError, "^the work returned a lazy"):
+        client.lock(name)(work)(None)
+    with rejected(TypeError, "^the work returned a lazy"):
+        await async_client.lock(name)(async_work)(None)
+    assert operator.is_free(name)
+
+
+async def test_a_coroutine_that_async_work_returns_without_awaiting_it_fails_the_call(async_client, name):
+    async def work(_lock):
+        return asyncio.sleep(0)
+
+    with rejected(TypeError, "^the work returned a coroutine"):
+        await async_client.once(name, "only", work)
+
+
+def test_an_iterator_over_computed_values_is_a_result(client, name):
+    assert list(client.once(name, "only", lambda lock: iter([1, 2])).result) == [1, 2]
+
+
 async def test_an_invalid_campaign_is_rejected(client, async_client, name):
     with rejected(ValueError, "^ttl must be"):
         client.lead(name, print, ttl=0)
+    with rejected(TypeError, "^on_error is an async function"):
+        client.lead(name, print, on_error=asyncio.sleep)
+    with rejected(TypeError, "^the work is an async function"):
+        client.lead(name, asyncio.sleep)
+    with rejected(ValueError, "^the metadata of a leader cannot have the field 'value'"):
+        client.lead(name, print, metadata={"value": 1})
     with rejected(TypeError, "^the work cannot be a generator"):
         await async_client.lead(name, generator)
 

@@ -15,7 +15,7 @@ from datetime import date
 from typing import TYPE_CHECKING, Any, overload
 
 from ._activity import Activity
-from ._blocks import AsyncLockBlock
+from ._blocks import AsyncLockBlock, awaited
 from ._cancellation import Cancellation
 from ._clock import Duration
 from ._closing import Wait
@@ -83,6 +83,7 @@ class AsyncLock(BaseLock):
 
     async def release(self) -> None:
         """Releases the lock. Raises LockLost if it was lost before, and Unavailable if no node confirms the release."""
+        self._request.withhold_outcome()
         await _finish(self._request, None)
         self._request.conclude(must_confirm=True)
 
@@ -518,7 +519,7 @@ async def _finish(request: Request, error: BaseException | None) -> None:
 
 async def _execute(work: Callable[[AsyncLock], Awaitable[T] | T], lock: AsyncLock) -> T:
     result = work(lock)
-    return await result if inspect.isawaitable(result) else result
+    return awaited(await result if inspect.isawaitable(result) else result)
 
 
 async def _in_thread(call: Callable[[], T], cancellation: Cancellation) -> T:

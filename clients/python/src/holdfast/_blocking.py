@@ -69,7 +69,11 @@ class Lock(BaseLock):
         self._proclaim(value, self._client._cancellation())
 
     def release(self) -> None:
-        """Releases the lock. Raises LockLost if it was lost before, and Unavailable if no node confirms the release."""
+        """Releases the lock. Raises LockLost if it was lost before, and Unavailable if no node confirms the release.
+
+        Call `mark_done` before releasing a run. Otherwise the cluster gives the run up, and this raises RuntimeError.
+        """
+        self._request.withhold_outcome()
         _finish(self._request, None)
         self._request.conclude(must_confirm=True)
 
@@ -164,7 +168,7 @@ class Client(BaseClient):
         later call makes the next attempt. Work that continues after losing the lock can overlap with that attempt.
         Raises AttemptsExhausted if the run was given up.
         """
-        check_work(work)
+        _check_blocking(work)
         request = self._request(job, run_fields(run, options), wait_seconds(wait))
         try:
             with self._hold(request) as lock:
@@ -190,7 +194,7 @@ class Client(BaseClient):
         `on_error` or logging it. It returns when the work returns while leading, or when the client is closed.
         It raises AccessDenied unless `retry_denied` is true. Set that if a valid key may still reach the key file.
         """
-        check_work(work)
+        _check_blocking(work, on_error)
         fields = election_fields(value, options)
         campaign = Campaign(on_error, retry_denied=retry_denied)
         while True:
@@ -283,10 +287,7 @@ class Client(BaseClient):
     def _run_worker(
         self, worker: Worker[Any], work: Callable[[Lock], object], on_error: ErrorHandler | None
     ) -> Running:
-        check_work(work)
-        if inspect.iscoroutinefunction(work) or inspect.iscoroutinefunction(on_error):
-            raise TypeError(NEEDS_ASYNC_CLIENT)
-
+        _check_blocking(work, on_error)
         worker.on_error = on_error
         worker.is_start_awaited = True
         try:
@@ -337,6 +338,14 @@ class Client(BaseClient):
             raise
         _finish(request, None)
         request.conclude(must_confirm=False)
+
+
+def _check_blocking(work: object, on_error: ErrorHandler | None = None) -> None:
+    check_work(work)
+    if inspect.iscoroutinefunction(work):
+        raise TypeError(NEEDS_ASYNC_CLIENT)
+    if inspect.iscoroutinefunction(on_error):
+        raise TypeError("on_error is an async function, which needs holdfast.AsyncClient")
 
 
 def _report_until_end(worker: Worker[Any], on_error: ErrorHandler) -> None:

@@ -6,6 +6,7 @@ import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager
 from contextvars import ContextVar
+from types import AsyncGeneratorType, GeneratorType
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
 
 from ._options import reject_generator
@@ -122,7 +123,7 @@ class AsyncLockBlock(AsyncBlock[T]):
         async def locked(*args: Parameters.args, **kwargs: Parameters.kwargs) -> Result:
             async with self._create() as lock:
                 with _as_current(lock):
-                    return await function(*args, **kwargs)
+                    return awaited(await function(*args, **kwargs))
 
         return locked
 
@@ -132,6 +133,26 @@ def completed(result: Result) -> Result:
     if inspect.iscoroutine(result):
         result.close()
         raise TypeError(NEEDS_ASYNC_CLIENT)
+    return _reject_lazy(result)
+
+
+def awaited(result: Result) -> Result:
+    """Like `completed`, for the result of work that has been awaited."""
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError("the work returned a coroutine, which would run after the release: await it in the work")
+    return _reject_lazy(result)
+
+
+def _reject_lazy(result: Result) -> Result:
+    kind = type(result)
+    # ReactiveX is not a dependency, so its class is recognized by name.
+    is_observable = hasattr(kind, "subscribe") and any(each.__name__ == "Observable" for each in kind.__mro__)
+    if is_observable or issubclass(kind, GeneratorType | AsyncGeneratorType | map | filter):
+        raise TypeError(
+            f"the work returned a lazy {kind.__name__} object, which would run after the release: "
+            "consume it in the work, for example with list()"
+        )
     return result
 
 

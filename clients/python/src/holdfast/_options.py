@@ -206,6 +206,8 @@ def partition_fields(partitions: int | Iterable[str], options: PartitionOptions)
 
 
 def election_fields(value: object, options: HoldOptions) -> Json:
+    if "value" in (options.get("metadata") or {}):
+        raise ValueError("the metadata of a leader cannot have the field 'value': pass it as the option value")
     return _fields(options, HoldOptions, metadata=with_value(options.get("metadata"), value))
 
 

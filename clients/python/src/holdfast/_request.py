@@ -34,9 +34,9 @@ _EXIT_WARNING = (
     "run %r of job %r is not done and can be executed again, because sys.exit() interrupted its work. "
     "To complete a run, return from the work; call a Click command with standalone_mode=False"
 )
-_REPEAT_WARNING = (
-    "run %r of job %r is not done and can be executed again, because its work returned after it was told to stop. "
-    "Call lock.mark_done() when the work is complete"
+_NO_OUTCOME_ERROR = (
+    "run {run!r} of job {job!r} was released without an outcome, so the cluster gives it up. "
+    "Return from the work instead, or call lock.mark_done() before lock.release()"
 )
 
 
@@ -196,6 +196,13 @@ class Request(Activity):
             if leftover.work:
                 self.own_work = block_work.own_work()
 
+    def withhold_outcome(self) -> None:
+        """Precedes a manual release, which does not say how a run has ended: it may be in a `finally` block."""
+        if self.is_run and not self.is_inherited():
+            with self._changed:
+                if not self.must_stop():
+                    self._leave(CallerState.FINISHED)
+
     def finish(self, error: BaseException | None) -> None:
         """Ends the caller's side, after the wait or the work has returned or raised `error`."""
         if self.is_inherited():
@@ -226,6 +233,8 @@ class Request(Activity):
     def conclude(self, *, must_confirm: bool) -> None:
         """Raises if work that returned normally was not protected to its end, or did not complete its run."""
         is_confirmed = self.protocol_state is ProtocolState.ENDED and self.failure is None
+        if self.is_run and not self.outcome and self.loss is None and not self.is_inherited():
+            raise RuntimeError(_NO_OUTCOME_ERROR.format(run=self.fields["once"], job=self.name))
         if self.is_inherited() or self.loss is not None or (self.is_run and self.outcome != DONE):
             self.check()
         if (self.is_run or must_confirm) and not is_confirmed:
@@ -251,8 +260,6 @@ class Request(Activity):
         self.outcome = run_outcome(reason)
         if is_clean_exit(reason):
             logger.warning(_EXIT_WARNING, self.fields["once"], self.name)
-        elif error is None and isinstance(reason, ClientClosed):
-            logger.warning(_REPEAT_WARNING, self.fields["once"], self.name)
 
     def _leave(self, state: CallerState) -> None:
         self.caller_state = transition(self.caller_state, to=state)
