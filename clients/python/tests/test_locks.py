@@ -5,6 +5,7 @@ import contextlib
 import gc
 import itertools
 import os
+import queue
 import re
 import socket
 import sys
@@ -124,6 +125,29 @@ def test_a_call_that_holds_the_gil_beyond_the_lease_fails_the_next_check(client,
         was_lost = lock.lost.is_set()
     assert was_lost
     assert loss.value.ended_by is None
+
+
+@pytest.mark.parametrize("method", ["lock_all", "once", "lead", "schedule", "partitions"])
+def test_the_event_of_every_form_of_work_reads_the_clock(client, clock, name, method):
+    readings = queue.SimpleQueue()
+
+    def work(lock):
+        lost = lock.lost
+        with holding_the_gil():
+            clock.advance(600)
+            readings.put(lost.is_set())
+        client.close()
+
+    calls = {
+        "lock_all": lambda: client.lock_all([name, f"{name}/b"])(lambda: work(client.current_lock()))(),
+        "once": lambda: client.once(name, "only", work),
+        "lead": lambda: client.lead(name, work),
+        "schedule": lambda: client.schedule(name, "@yearly", work, catch_up=timedelta(days=400)),
+        "partitions": lambda: client.partitions(name, 1, work),
+    }
+    with contextlib.suppress(holdfast.LockLost):
+        calls[method]()
+    assert readings.get(timeout=TIMEOUT)
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has CLOCK_BOOTTIME")

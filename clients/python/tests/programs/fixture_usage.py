@@ -17,6 +17,11 @@ def test_asyncio(holdfast_url, lose_lock):
         asyncio.run(main())
 
 
+@pytest.mark.parametrize("turn", [1, 2])
+def test_a_forgotten_lock_does_not_block_the_next_test(holdfast_client, turn):
+    holdfast_client.acquire("forgotten", ttl=600, wait=0)
+
+
 def test_wrong_name(lose_lock):
     with pytest.raises(pytest.fail.Exception, match="does not hold lock 'typo'"):
         lose_lock("typo")
