@@ -97,6 +97,42 @@ export const corrections: readonly Correction[] = [
     changes: ['python # try_lock is tested before it is entered | output.raised: null -> "TypeError"'],
   },
   {
+    releases: ['1.3.0'],
+    scenario: 'python',
+    reason: 'A block or a branch ran without the lock that it named.',
+    changes: [
+      'python # try_lock meets a busy lock | output.block: "ran" -> "skipped"',
+      'python # lock is tested before it is entered | output.condition: "True" -> "TypeError"',
+    ],
+  },
+  {
+    releases: ['1.3.0'],
+    scenario: 'python',
+    reason: 'Closing handed over a lock whose holder could still be working.',
+    changes: ['python # a client closes while a lock from acquire is held | output.holders: 0 -> 1'],
+  },
+  {
+    releases: ['1.3.0'],
+    scenario: 'python',
+    reason: 'A shutdown made another replica repeat a run whose work had finished.',
+    changes: ['python # a client closes during a scheduled run | output.isInterrupted: true -> false'],
+  },
+  {
+    releases: ['1.3.0'],
+    scenario: 'python',
+    reason: 'Two schedules of one name each lost the runs that the other executed.',
+    changes: ['python # a client gets a second schedule of one job | output.raised: null -> "ValueError"'],
+  },
+  {
+    releases: ['1.3.0'],
+    scenario: 'python',
+    reason: 'A run was done although its work had never executed, or could still fail.',
+    changes: [
+      'python # the work of a run returns a generator | output.raised: null -> "TypeError"',
+      'python # the work of a run releases its lock | output.raised: null -> "RuntimeError"',
+    ],
+  },
+  {
     releases: ['0.4.0', '0.6.0'],
     scenario: 'python',
     reason: 'An asyncio lock passed on while a thread of another task could still be doing its work.',
