@@ -98,10 +98,8 @@ t.test('a waiting update names the turn that it waits for, ends at a signal, and
   const path = fileWith(t, 'before')
   const running = start(t, updateWith(path, unfinished), token7)
   await running.waitForError('started')
-  const [stopped, waiting] = [
-    start(t, updateWith(path, 'echo stopped'), token7),
-    start(t, updateWith(path, 'cat; printf ,after'), token7),
-  ]
+  const stopped = start(t, updateWith(path, 'echo stopped'), token7)
+  const waiting = start(t, updateWith(path, 'cat; printf ,after'), token7)
   for (const update of [stopped, waiting]) await update.waitForError('file.fence/turn-0000000000000007-')
   stopped.signal('SIGTERM')
   t.match(await stopped.ended, { signal: 'SIGTERM' })
