@@ -159,16 +159,11 @@ const lastResponses = new WeakSet<ServerResponse>()
  * `Content-Length` was too short, that response says that the body is invalid.
  */
 function rejectAfter(response: ServerResponse, socket: Duplex, reject: () => void): void {
+  // The client has gone in the middle of a request. Node.js leaves it to this handler to close the connection.
+  if (socket.readableEnded) return void socket.destroy()
   if (lastResponses.has(response)) return
   lastResponses.add(response)
-  // After a parser error, Node.js no longer closes the connection of a client that has gone.
-  const close = (): void => void socket.destroy()
-  if (socket.readableEnded) return close()
-  socket.once('end', close)
-  response.once('close', () => {
-    socket.off('end', close)
-    reject()
-  })
+  response.once('close', reject)
 }
 
 function problemOfConnection(error: ClientError): ProblemDetails {

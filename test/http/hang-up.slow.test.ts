@@ -207,6 +207,16 @@ t.test('H14 a client that disconnects after sending invalid data abandons its ea
   }
 })
 
+t.test('H14 a client that disconnects in the middle of a pipelined request abandons its earlier one', async (t) => {
+  const { port, call } = await serveCalls(t)
+  const socket = await open(port)
+  socket.write(wait)
+  const first = await call(0)
+  socket.end('GET /v1/lo')
+  await eventually(() => (first.abandoned > 0 ? true : null))
+  t.equal(first.request.respond(granted), false)
+})
+
 t.test('a Content-Length that counts characters instead of bytes gets status 400', async (t) => {
   const { port, begun } = await serveCalls(t)
   for (const owner of ['Café', '日本語の名前'])
