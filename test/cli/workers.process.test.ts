@@ -107,9 +107,9 @@ t.test('a scheduler prints its zone, its next three times and its warnings when 
   const implicit = start(t, ['schedule', 'implicit', '0 9 * * MON', '--', 'true'], env)
   await implicit.waitForError('next runs')
   t.match(implicit.err, /TZ=Asia\/Tokyo is ignored.*time zone UTC:( Mon \w+ \d+ \d+ 09:00:00[,\n]){3}/s)
-  const explicit = start(t, ['schedule', 'explicit', '@daily', '--time-zone', 'EST', '--json', '--', 'true'], env)
-  await explicit.waitForError('next runs in the time zone EST')
-  t.match(explicit.err, /^{"remark":"warning: the abbreviation EST is ambiguous/)
+  const explicit = start(t, ['schedule', 'explicit', '0 9 1 * MON', '--time-zone', 'CET', '--json', '--', 'true'], env)
+  await explicit.waitForError('next runs in the time zone CET')
+  t.match(explicit.err, /^{"remark":"warning: .* runs on days that match either day field/)
   t.notMatch(explicit.err, /is ignored/)
 })
 

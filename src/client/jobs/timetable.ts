@@ -14,6 +14,9 @@ const optionNames = { cron: 'when', timeZone: 'when.timeZone' } as const
 const cronChecks: CronChecks = {
   invalid: (setting, rule, cause) => invalid(optionNames[setting], rule, cause),
   mustBe: (setting, rule, given) => mustBe(optionNames[setting], rule, given),
+  ambiguous: (setting, rule) => {
+    throw invalid(optionNames[setting], rule)
+  },
   warn: (message) => process.emitWarning(message, { type: 'HoldfastWarning', code: 'HOLDFAST_AMBIGUOUS_SCHEDULE' }),
 }
 
@@ -39,9 +42,13 @@ export function timetableOf(when: When, from: number): Timetable {
 export function cronTimetableOf(when: Exclude<When, Function>): Timetable {
   const given = typeof when === 'string' ? { cron: when, timeZone: 'UTC' } : { ...when }
   if (typeof given.cron !== 'string') throw mustBe('when', 'a cron expression, { cron, timeZone }, or a function', when)
-  const misspelled = Object.keys(given).find((key) => /^(?:tz|time_?zone|zone)$/i.test(key))
-  if (given.timeZone === undefined && misspelled !== undefined && misspelled !== 'timeZone')
-    throw invalid(`when.${misspelled}`, 'there is no such option; did you mean timeZone?')
+  const unknown = Object.keys(given).find((key) => key !== 'cron' && key !== 'timeZone')
+  if (unknown !== undefined) {
+    const advice = /^(?:tz|time_?zone|zone)$/i.test(unknown)
+      ? 'did you mean timeZone?'
+      : 'pass only cron and timeZone here'
+    throw invalid(`when.${unknown}`, `there is no such option; ${advice}`)
+  }
   return parseCron(given, cronChecks)
 }
 
@@ -69,8 +76,8 @@ export function createStoredParser(): (expression: ScheduleExpression) => Timeta
 
 function parseStored(expression: ScheduleExpression): Timetable | null {
   try {
-    // The scheduler that has announced the expression has also received its warnings.
-    return cached(parseCron(expression, { ...cronChecks, warn: () => {} }))
+    // The scheduler that has announced the expression has received its warnings, and its times count as they were read.
+    return cached(parseCron(expression, { ...cronChecks, ambiguous: () => {}, warn: () => {} }))
   } catch (error) {
     if (isHoldfastError(error)) return null
     throw error

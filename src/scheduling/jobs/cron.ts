@@ -1,6 +1,6 @@
 // The cron dialect, which docs/reference/cron.md describes. Croner parses expressions and computes their times. This file
-// handles the input that other schedulers read differently: it is rejected if croner would almost certainly misread it,
-// and causes a warning if its author could have meant either.
+// handles the input that other schedulers read differently: it is rejected if it could run at another time than its author
+// has stated. Two day fields, which a crontab defines and other schedulers combine differently, only cause a warning.
 //
 // A run is named after its time. Moving a time of an accepted expression would therefore run that period twice while two
 // releases run side by side.
@@ -19,6 +19,8 @@ const ambiguousZones = /^(?:CST|EST|IST|MST|PST)$/i
 const openStep = /(?:^|[\s,])\+?\w*\//
 
 export interface CronChecks extends SettingErrors<'cron' | 'timeZone'> {
+  /** Reports a setting that can be read in two ways. It throws, unless a cluster has already stored the schedule. */
+  readonly ambiguous: (setting: 'cron' | 'timeZone', rule: string) => void
   readonly warn: (message: string) => void
 }
 
@@ -29,7 +31,8 @@ export function parseCron(given: { readonly cron: string; readonly timeZone: str
   if (isInterval(cron)) {
     const timetable = parseInterval(cron, checks)
     if (zone.resolvedOptions().timeZone !== 'UTC')
-      checks.warn(
+      checks.ambiguous(
+        'timeZone',
         `${JSON.stringify(cron)} counts from the Unix epoch, so the time zone ${given.timeZone} has no effect. ` +
           'Remove the time zone, or write a cron expression for a local time',
       )
@@ -104,7 +107,7 @@ function needsBothDays(fields: readonly string[]): boolean {
   return hasTwoDayRules(fields) && Object.values(dayFieldsOf(fields)).some((field) => field.startsWith('*'))
 }
 
-function checkDays(cron: string, fields: readonly string[], { invalid, warn }: CronChecks): void {
+function checkDays(cron: string, fields: readonly string[], { invalid, ambiguous, warn }: CronChecks): void {
   const { day, weekday } = dayFieldsOf(fields)
   const quoted = JSON.stringify(cron)
   if (openStep.test(weekday))
@@ -116,12 +119,15 @@ function checkDays(cron: string, fields: readonly string[], { invalid, warn }: C
   const numbers: readonly string[] = weekday.replaceAll(/[#/]\d+/g, '').match(/\d+/g) ?? []
   if (fields.length > 5 && day === '?' && numbers.length > 0 && !numbers.includes('0')) {
     const why = `${quoted} has a weekday number, and 1 is Sunday in Quartz but Monday here and in Spring: write names such as MON`
-    // Spring has no year. Expressions with an open step were never accepted, so rejecting them breaks no program.
+    // Spring has no year. No cluster has stored an expression with a year or an open step.
     if (fields.length === 7 || openStep.test(cron)) throw invalid('cron', why)
-    warn(why)
+    ambiguous('cron', why)
   }
   if (fields.length === 6 && /\*\/(?!1\b)/.test(weekday))
-    warn(`${quoted} has a weekday step, which counts from Sunday here but from Monday in Spring: list the days`)
+    ambiguous(
+      'cron',
+      `${quoted} has a weekday step, which counts from Sunday here but from Monday in Spring: list the days`,
+    )
   if (needsBothDays(fields))
     warn(
       `${quoted} runs on days that match both day fields, as in a crontab, but some schedulers need only one to match. ` +
@@ -138,7 +144,7 @@ function checkDays(cron: string, fields: readonly string[], { invalid, warn }: C
 const zoneFormats = new Map<string, Intl.DateTimeFormat>()
 
 /** Returns a format that shows the zone's offset from UTC. */
-function zoneOf(timeZone: unknown, { invalid, mustBe, warn }: CronChecks): Intl.DateTimeFormat {
+function zoneOf(timeZone: unknown, { invalid, mustBe, ambiguous }: CronChecks): Intl.DateTimeFormat {
   const rule = "the name of a time zone, such as 'Europe/Berlin'"
   if (typeof timeZone !== 'string') throw mustBe('timeZone', rule, timeZone)
   let zone: Intl.DateTimeFormat
@@ -149,7 +155,7 @@ function zoneOf(timeZone: unknown, { invalid, mustBe, warn }: CronChecks): Intl.
   }
   const why = `the abbreviation ${timeZone} is ambiguous, and Node.js reads it as ${zone.resolvedOptions().timeZone}: use ${rule}`
   if (misleadingZones.test(timeZone)) throw invalid('timeZone', why)
-  if (ambiguousZones.test(timeZone)) warn(why)
+  if (ambiguousZones.test(timeZone)) ambiguous('timeZone', why)
   return zone
 }
 

@@ -4,6 +4,7 @@ import type { Static } from 'typebox'
 import { limits } from '../../api/limits.ts'
 import type { ProblemDetails } from '../../api/problem.ts'
 import type { NextRun, NextRunBody } from '../../api/workers.ts'
+import { isSameExpression } from '../../base/schedule-expression.ts'
 import type { ScheduleExpression } from '../../base/schedule-expression.ts'
 import { decodeCursor, encodeCursor } from '../../scheduling/jobs/cursor.ts'
 import type { Cursor } from '../../scheduling/jobs/cursor.ts'
@@ -63,6 +64,9 @@ function decideNext(question: Question): Answer {
   const { timetable } = schedule
   const known = question.cursor === undefined ? null : decodeCursor(question.cursor, subject)
   if (typeof known === 'string') throw new InvalidRequest('cursor', known)
+  // An upgrade of the nodes must not stop a job, so only a new schedule is rejected for being ambiguous.
+  const ambiguity = known === null ? schedule.ambiguity : null
+  if (ambiguity !== null && !isStored({ cron, timeZone }, history)) throw ambiguity
   // The first call of a scheduler can succeed long after its start, as when all hosts boot together.
   const startedAt = known?.startedAt ?? Math.max(0, now - (question.uptimeMs ?? 0))
   const fault =
@@ -102,6 +106,10 @@ function decideNext(question: Question): Answer {
     ],
   }
   return { response, announce }
+}
+
+function isStored(given: ScheduleExpression, { schedule }: History): boolean {
+  return [schedule?.expression, schedule?.previousExpression].some((stored) => isSameExpression(given, stored ?? null))
 }
 
 function parseStored(expression: ScheduleExpression): Timetable | null {

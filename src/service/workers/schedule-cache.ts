@@ -15,6 +15,8 @@ type Expression = Omit<CursorSubject, 'job'>
 interface Schedule {
   readonly timetable: Timetable
   readonly warnings: readonly string[]
+  /** The rejection for a job that does not have this schedule yet; null if the schedule has only one reading. */
+  readonly ambiguity: InvalidRequest | null
 }
 
 /** Neither an entry nor its key holds any of the caller's text, so their size is bounded by that of the times. */
@@ -39,6 +41,9 @@ export function scheduleOf(given: Expression): Schedule {
     get warnings() {
       return entry.hasWarnings ? parse().warnings : []
     },
+    get ambiguity() {
+      return entry.hasWarnings ? parse().ambiguity : null
+    },
   }
 }
 
@@ -57,10 +62,15 @@ export function scheduleKeyOf({ cron, timeZone = 'UTC' }: { cron: string; timeZo
 
 function parseSchedule(given: Expression): Schedule {
   const warnings: string[] = []
+  let ambiguity: InvalidRequest | null = null
   const timetable = parseCron(given, {
     invalid: (field, rule) => new InvalidRequest(field, rule),
     mustBe: (field, rule, value) => new InvalidRequest(field, `must be ${rule}, not ${shorten(JSON.stringify(value))}`),
+    ambiguous: (field, rule) => {
+      ambiguity ??= new InvalidRequest(field, rule)
+      warnings.push(rule)
+    },
     warn: (message) => void warnings.push(message),
   })
-  return { timetable, warnings }
+  return { timetable, warnings, ambiguity }
 }

@@ -3,7 +3,7 @@ import t from 'tap'
 import assert from 'node:assert/strict'
 import { Cron } from 'croner'
 import type { When } from '../../../src/client/index.ts'
-import { cronTimetableOf, timetableOf } from '../../../src/client/jobs/timetable.ts'
+import { createStoredParser, cronTimetableOf, timetableOf } from '../../../src/client/jobs/timetable.ts'
 import { isHoldfastError } from '../../../src/client/shared/errors.ts'
 import { fc } from '../../support/fast-check.ts'
 
@@ -44,7 +44,7 @@ t.test('unambiguous expressions are read without a warning', async (t) => {
   t.equal(cronTimetableOf('2027-03-01 10:00:00')(0), Date.parse('2027-03-01T10:00Z'))
 })
 
-t.test('ambiguous input causes one warning, which says how it was read', async (t) => {
+t.test('two day fields cause one warning, which says how they were read', async (t) => {
   const readings: [CronWhen, string, RegExp][] = [
     ['0 9 */1 * 1', '01-04T09:00 01-11T09:00', /match both day fields/],
     ['0 9 */2 * 1', '01-11T09:00 01-25T09:00', /match both day fields/],
@@ -52,11 +52,6 @@ t.test('ambiguous input causes one warning, which says how it was read', async (
     ['0 0 9 2 * MON', '01-02T09:00 01-04T09:00', /match either day field/],
     ['0 9 2 * MON', '01-02T09:00 01-04T09:00', /match either day field.* Celery and APScheduler/],
     ['0 9 1-31/2 * MON', '01-01T09:00 01-03T09:00', /match either day field/],
-    [{ cron: '@every 24h', timeZone: 'Europe/Berlin' }, '01-02T00:00 01-03T00:00', /Europe\/Berlin has no effect/],
-    ['0 0 9 * * */2', '01-02T09:00 01-03T09:00', /from Sunday here but from Monday in Spring/],
-    ['0 15 10 ? * 2-6', '01-01T10:15 01-02T10:15', /Sunday in Quartz but Monday here/],
-    [{ cron: '0 9 1 7 *', timeZone: 'EST' }, '07-01T14:00 07-01T14:00', /EST is ambiguous/],
-    [{ cron: '0 9 1 7 *', timeZone: 'ist' }, '07-01T03:30 07-01T03:30', /reads it as Asia\//],
   ]
   for (const [when, times, warning] of readings) t.match(read(when), { length: 2, 0: times, 1: warning }, times)
 })
@@ -64,17 +59,33 @@ t.test('ambiguous input causes one warning, which says how it was read', async (
 t.test('input that would be misread is rejected with the reason', async (t) => {
   const rejected: Record<string, readonly unknown[]> = {
     AWS: ['0 12 * * ? *', '*/5 * * * ? *', '0 2 ? * * *', '0 8 1 * ? 2027', 'cron(0 12 * * ? *)', 'rate(5 minutes)'],
-    'Sunday in Quartz': ['0 15 10 ? * 6L *', '0 15 10 ? * 2-6 2027', '0 0/5 * ? * 2-6'],
+    'Sunday in Quartz': ['0 15 10 ? * 6L *', '0 15 10 ? * 2-6 2027', '0 0/5 * ? * 2-6', '0 15 10 ? * 2-6'],
+    'Europe/Berlin has no effect': [{ cron: '@every 24h', timeZone: 'Europe/Berlin' }],
+    'pass only cron and timeZone': [{ cron: '@daily', timeZone: 'UTC', catchUpMs: 1 }],
     'with the units s, m, h or d': ['@every', '@every 90', '@every -5m', '@every 1w', '@every 1h 30m', '@every 1M'],
     'whole seconds, from 2s to 366d': ['@every 0', '@every 1s', '@every 2500ms', '@every 366d1s'],
-    'not a valid cron expression': ['Mon Mar 1 2027 10:00:00'],
-    'list the days': ['0 0 0 ? * MON/2', '0 0 * * 1/2'],
-    'is ambiguous, and Node.js reads it as': ['BST', 'bst', 'AST'].map((timeZone) => ({ cron: '@daily', timeZone })),
+    'not a valid cron expression': ['Mon Mar 1 2027 10:00:00', 'CRON_TZ=Europe/Berlin 30 2 * * *', 'TZ=UTC @daily'],
+    'list the days': ['0 0 0 ? * MON/2', '0 0 * * 1/2', '0 0 9 * * */2'],
+    'is ambiguous, and Node.js reads it as': ['BST', 'bst', 'AST', 'CST', 'EST', 'ist', 'MST', 'PST'].map(
+      (timeZone) => ({ cron: '@daily', timeZone }),
+    ),
     'did you mean timeZone': ['tz', 'timezone'].map((key) => ({ cron: '@daily', [key]: 'UTC' })),
   }
   for (const [reason, inputs] of Object.entries(rejected))
     for (const when of inputs)
       t.throws(() => read(when as CronWhen), { code: 'invalid_option', message: new RegExp(reason) }, reason)
+})
+
+t.test('an ambiguous schedule that a cluster has stored keeps its times', async (t) => {
+  const stored = [
+    ['@every 24h', 'Europe/Berlin', '2027-01-02T00:00Z'],
+    ['0 0 9 * * */2', 'UTC', '2027-01-02T09:00Z'],
+    ['0 15 10 ? * 2-6', 'UTC', '2027-01-01T10:15Z'],
+    ['0 9 1 7 *', 'EST', '2027-07-01T14:00Z'],
+    ['0 9 1 7 *', 'ist', '2027-07-01T03:30Z'],
+  ] as const
+  for (const [cron, timeZone, time] of stored)
+    t.equal(createStoredParser()({ cron, timeZone })?.(Date.parse('2027-01-01T00:00:01Z')), Date.parse(time), cron)
 })
 
 t.test('an interval gives the next of its multiples since the Unix epoch, whenever it is asked', async () => {

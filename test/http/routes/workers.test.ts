@@ -177,10 +177,19 @@ t.test('runs have the names that the Node.js client gives them, across daylight 
   }
 })
 
-t.test('only the first response warns of an ambiguous schedule', async (t) => {
-  const at = schedulerOf('ambiguous', { cron: '0 0 * * *', timeZone: 'EST' })
-  t.match(await at('2020-01-01T01:00:00Z'), { warnings: [/^the abbreviation EST is ambiguous/] })
+t.test('only the first response warns of two day fields', async (t) => {
+  const at = schedulerOf('ambiguous', { cron: '0 0 1 * MON' })
+  t.match(await at('2020-01-01T01:00:00Z'), { warnings: [/match either day field/] })
   t.match(await at('2020-01-01T01:00:01Z'), { warnings: [] })
+})
+
+t.test('an ambiguous schedule that the cluster has already stored keeps working, with a warning', async (t) => {
+  await using current = await startOneMember()
+  const expression = { cron: '30 2 * * *', timeZone: 'IST' }
+  await post(current.app, '/v1/jobs/stored/schedule', { dueAt: '2020-01-01T21:00:00Z', expression })
+  const ask = (body: object) => post(current.app, '/v1/jobs/stored/next', { now: Date.parse('2020-01-01'), ...body })
+  t.match(await ask(expression), { status: 200, body: { warnings: [/^the abbreviation IST is ambiguous/] } })
+  isProblem(t, await ask({ ...expression, cron: '30 3 * * *' }), 'invalid_request', { field: 'timeZone' })
 })
 
 t.test('a bad expression, time zone or cursor gets a 400 that names the cause', async (t) => {
@@ -194,6 +203,8 @@ t.test('a bad expression, time zone or cursor gets a 400 that names the cause', 
     [{ cron: '0 12 * * ? *' }, 'cron', /looks like an AWS schedule/],
     [{ cron, timeZone: 'Mars/Olympus' }, 'timeZone', /must be the name of a time zone.*not "Mars\/Olympus"/],
     [{ cron, timeZone: 'BST' }, 'timeZone', /is ambiguous/],
+    [{ cron, timeZone: 'IST' }, 'timeZone', /is ambiguous/],
+    [{ cron: '0 15 10 ? * 2-6' }, 'cron', /Sunday in Quartz/],
     [{ cron, cursor: '' }, 'cursor', /is malformed/],
     [{ cron, cursor: `${cursor}!` }, 'cursor', /is malformed/],
     [{ cron: '0 1 * * *', cursor }, 'cursor', /belongs to another job, cron expression or time zone.*gateway/],
