@@ -20,7 +20,7 @@ async function writeReport({ run, token, signal }) {
 // Last night's run was missed, so the catch-up window makes it due immediately.
 const when = { cron: '30 2 * * *', timeZone }
 // With the default backoff, eight attempts outlast an outage of half an hour.
-const options = { maxAttempts: 8, retryMs: Number(retryMs), catchUpMs: 48 * 3_600_000, drainMs: 90_000 }
+const options = { maxAttempts: 8, retryMs: Number(retryMs), catchUpMs: 48 * 3_600_000 }
 const schedule = client.schedule(job, when, writeReport, options)
 
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => void client.close())

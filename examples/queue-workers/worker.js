@@ -9,11 +9,11 @@ import { say } from '../processes.js'
 const [name, directory, count] = process.argv.slice(2)
 const client = new LockClient({ endpoints, ttlMs: 2000, owner: name })
 
-const worker = client.partitions('queue', Number(count), consume, {
+client.partitions('queue', Number(count), consume, {
   onError: (error, partition) => say({ error: error.code, partition }),
 })
-// Stopping hands over each partition as soon as its work has returned.
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => void worker.stop().then(() => client.close()))
+// Closing hands over each partition as soon as its work has returned.
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => void client.close())
 
 async function consume({ partition, token, signal }) {
   const file = { path: `${directory}/partition-${partition}.json`, token }

@@ -17,7 +17,7 @@ function connect(t: Test, url: string): LockClient {
     ...environment,
     createLeaseManager: (renewal) => sameThreadLeaseManager(renewal, deps),
   })
-  t.teardown(() => client.close())
+  t.teardown(() => client.close({ timeoutMs: 100 }))
   return client
 }
 

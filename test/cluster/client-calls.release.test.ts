@@ -189,7 +189,7 @@ t.test('waiters, locks and leaderships survive when the Raft leader is killed', 
   await using client = new LockClient(options)
   await using other = new LockClient(options)
   const lock = await client.acquire('survivor')
-  const election = client.elect('surviving office')
+  await using election = client.elect('surviving office')
   const office = await election.elected()
   const waits = [other.acquire('survivor', { waitMs: 600_000 }), other.acquire('survivor', { waitMs: Infinity })]
   await until('both wait', async () => (await client.inspect('survivor')).queueLength === 2)

@@ -161,6 +161,7 @@ t.test('a lock, a session and a leadership are renewed for as long as they are h
     t.equal(held.signal.aborted, false)
   }
   t.match(await other.leader('kept office'), { token: office.token, value: 7 })
+  for (const held of [lock, inSession, office]) await held.release()
 })
 
 t.test('if the cluster is unreachable, work under a lock is stopped in time and no call hangs', async (t) => {

@@ -3,6 +3,7 @@ import t from 'tap'
 import { LockClient } from '../../src/client/index.ts'
 import { environmentFor, holdfast } from '../support/processes/command-line.ts'
 import { ProcessCluster, stableLeader, until } from '../support/processes/process-cluster.ts'
+import { releaseOnAbort } from '../support/client/release-on-abort.ts'
 
 t.setTimeout(300_000)
 
@@ -11,7 +12,7 @@ const endpoints = cluster.nodes.map(({ url }) => url)
 const environment = environmentFor(...endpoints)
 const client = new LockClient({ endpoints, onTrouble: () => {} })
 t.teardown(() => client.close())
-const lock = await client.acquire('held')
+const lock = releaseOnAbort(await client.acquire('held'))
 
 const untilLeads = (id: string) => until(`${id} leads`, async () => (await cluster.leader()).id === id, 250)
 

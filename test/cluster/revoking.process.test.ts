@@ -83,7 +83,7 @@ t.test('the operator is told when a whole session is revoked', async (t) => {
 t.test('close-sessions stops the holder, and sends a waiting candidate to a new session', async (t) => {
   await using leaving = new LockClient({ endpoints: [url], ttlMs: 3_600_000, owner: 'leaving' })
   const lock = await (await leaving.session()).acquire('drained')
-  const election = leaving.elect('drained')
+  await using election = leaving.elect('drained')
   const waiter = async () => (await client.inspect('drained')).queue[0]?.session
   const before = await until('it is queued', waiter)
   const [closed] = await Promise.all([

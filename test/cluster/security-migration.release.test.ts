@@ -70,6 +70,7 @@ t.test(
     const renewed = await work(keyed, 'new', tokens)
     await old.endTurns()
     for (const lock of old.held) t.doesNotThrow(() => lock.assertHeld(), lock.name)
+    for (const lock of old.held) await lock.release()
     await plain.close()
 
     await restartAll({})

@@ -7,6 +7,7 @@ import type { Heartbeat } from '../../src/api/index.ts'
 import { LockClient } from '../../src/client/index.ts'
 import { callCluster } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { releaseOnAbort } from '../support/client/release-on-abort.ts'
 
 t.setTimeout(300_000)
 
@@ -67,7 +68,7 @@ t.test(
     const client = new LockClient({ endpoints: urls })
     t.teardown(() => ((state.isOver = true), client.close()))
     const firstTerm = await term()
-    const lock = await client.acquire('bystander', { ttlMs: 3000 })
+    const lock = releaseOnAbort(await client.acquire('bystander', { ttlMs: 3000 }))
     await measure('idle', () => sleep(5000))
     const workers = running.map((_, n) => work(n))
     const isBalanced = async (): Promise<boolean> => running.every((tokens) => tokens.length === count / workerCount)

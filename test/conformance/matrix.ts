@@ -101,6 +101,7 @@ const schedule: Row = {
   broken: cell('broken', 'signal lock_lost broken', 'onError lock_lost broken', 'again'),
   paused: cell('kept'),
   'maximum hold time': cell('max_hold', 'signal lock_lost max_hold', 'onError lock_lost max_hold', 'again'),
+  // With `drainMs: 0`. By default, the run is not told to stop.
   closed: cell('released', 'signal closed'),
 }
 

@@ -206,9 +206,19 @@ t.test('every method that takes a lock has a row', async (t) => {
       'observe',
       'watch',
     ],
-    ...['constructor', 'close', 'name', 'subject', 'take', 'end', 'onEnd', 'closeLost', 'closeInBackground'].map(
-      (method) => `session.${method}`,
-    ),
+    ...[
+      'constructor',
+      'close',
+      'name',
+      'subject',
+      'take',
+      'end',
+      'onEnd',
+      'beginClose',
+      'closeBecause',
+      'closeLost',
+      'closeInBackground',
+    ].map((method) => `session.${method}`),
   ]
   const methods = [...methodsOf(LockClient), ...methodsOf(HeldSession).map((method) => `session.${method}`)]
   t.same(methods.filter((method) => !others.includes(method)).sort(), Object.keys(recipes).sort())

@@ -68,6 +68,8 @@ function electing(row: NodeRow, awaitsWork: boolean): Recipe {
           () => election.resign().catch(reject),
           async (error) => {
             if (!lock.signal.aborted) await election.resign().then(() => reject(error))
+            // A closing client does not know when work that it cannot await has ended.
+            else if (!awaitsWork && lock.signal.reason.code === 'closed') await election.resign()
           },
         )
         return awaitsWork ? working : undefined
@@ -131,6 +133,8 @@ export const recipes: Readonly<Record<string, Readonly<Record<string, Recipe>>>>
           ...options,
           catchUpMs: 86_399_000,
           retryMs: 1000,
+          // The work of the matrix runs until it is told to stop.
+          drainMs: 0,
           onError: tell('onError'),
         }),
     },

@@ -17,6 +17,9 @@ const routine = [
   /^holdfast: .*: (started with token \d+|done)$/,
   /^holdfast: .*: stopped, because (holdfast is shutting down|.* moves to another worker)/,
   /^holdfast: (the access key is valid|the cluster accepts the key) again/,
+  // A closing client names the run or the work that it waits for.
+  /waiting (up to .* )?for run .* to finish before stopping/,
+  /has waited 15 s for the work under/,
   // The work's own shell prints this when a signal ends its child.
   /^Terminated$/,
   /^(\s|$|Traceback |\(Use `node --trace-warnings)/,

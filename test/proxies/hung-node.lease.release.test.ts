@@ -19,7 +19,7 @@ const caFile = proxy.files.ca
 function openClient(t: Test, ttlMs: number, endpoint = proxy.url): LockClient {
   const trust = endpoint.startsWith('https:') ? { caFile } : {}
   const client = new LockClient({ endpoints: [endpoint], ttlMs, followLeader: false, onTrouble: () => {}, ...trust })
-  t.teardown(() => client.close())
+  t.teardown(() => client.close({ timeoutMs: 1000 }))
   return client
 }
 

@@ -11,6 +11,7 @@ import { freePort, ProcessCluster, until } from '../support/processes/process-cl
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { authority, certificate, writeCredentials } from '../support/tls/test-certificates.ts'
 import { startPython } from './python.ts'
+import { releaseOnAbort } from '../support/client/release-on-abort.ts'
 
 t.setTimeout(600_000)
 t.testdir()
@@ -49,7 +50,7 @@ t.test('holders behind one address keep their locks when their node gets an old 
   await once(balancer.listen(port, '127.0.0.1').unref(), 'listening')
   const address = `http://127.0.0.1:${port}`
   await using client = new LockClient({ endpoints: [address], key, timeoutMs, onTrouble: () => {} })
-  const lock = await client.acquire('search/node', { ttlMs: 45_000 })
+  const lock = releaseOnAbort(await client.acquire('search/node', { ttlMs: 45_000 }))
   const source = `with holdfast.Client(timeout=600) as client, client.lock("search/python", ttl=45): input("held\\n")`
   const program = startPython(t, source, { env: { HOLDFAST_ENDPOINTS: address, HOLDFAST_KEY: key } })
   await program.line()

@@ -352,7 +352,8 @@ async function connect(t: Test, cluster: MixedCluster, build: Build): Promise<Us
     ttlMs: 2 * cluster.ttlMs,
     timeoutMs: 60_000,
   })
-  t.teardown(() => client.close())
+  // The tests leave locks held, which a closing client would wait for.
+  t.teardown(() => client.close({ timeoutMs: 1000 }))
   return { client, cluster, build }
 }
 

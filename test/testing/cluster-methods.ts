@@ -75,13 +75,14 @@ export function testClusterMethods(t: Test, time: 'real' | 'virtual'): void {
       await cluster.advance(3500)
       t.notOk(next.isGranted)
       holder.assertHeld()
-      // Get the signal before the pause: reading `holder.signal` later would check the deadline.
-      const { signal } = holder
+      // Reading the signal would check the deadline, so only a listener shows what the process itself notices.
+      let hasNoticed = false
+      holder.signal.addEventListener('abort', () => (hasNoticed = true))
       const paused = await cluster.pauseHolder(name)
       await until(() => next.isGranted)
-      t.notOk(signal.aborted, 'a paused process notices nothing')
+      t.notOk(hasNoticed, 'a paused process notices nothing')
       paused.resume()
-      await until(() => signal.aborted)
+      await until(() => hasNoticed)
       t.throws(() => holder.assertHeld(), { code: 'lock_lost' })
       await (await next.lock).release()
     })

@@ -235,6 +235,8 @@ async function schedule(
         jitterMs: flags.jitter,
         startDeadlineMs: flags.startDeadline,
         maxAttempts: flags.maxAttempts,
+        // The runner drains, and aborts the signal afterward.
+        drainMs: 0,
         // The client's own errors name their runs, except for a shutdown.
         onError: (error) => runner.report(error, isHoldfastError(error) && error.code !== 'aborted' ? null : subject),
       },

@@ -1,53 +1,68 @@
-// The drain of a scheduler: once it has been told to stop, its run in progress gets a limited time to finish.
-import type { Environment } from '../locks/context.ts'
+// The drain of a scheduler: once it has been told to stop, its run in progress may finish before it is interrupted.
+import type { RunningWork } from '../locks/running-work.ts'
+import type { Timers } from '../shared/clock.ts'
 import { warn } from '../shared/report.ts'
+import { listenTo, Stopper, whenAborted } from '../shared/stop-signal.ts'
 
-export interface DrainOptions {
+export interface DrainedRun {
   readonly job: string
-  readonly drainMs: number
-}
-
-/** An attempt at a run. `ended` resolves after its release, or when it has lost its lock. */
-export interface DrainedAttempt {
   readonly run: string
+  readonly work: RunningWork
+  /** Resolves after the release of the run's lock, or when that lock is lost. */
   readonly ended: Promise<void>
-  isWorking(): boolean
+  /** Tells the work to stop. */
+  readonly interrupt: (reason: Error) => void
 }
 
 export class Drain {
-  readonly #environment: Environment
-  readonly #options: DrainOptions
-  readonly #expiry = new AbortController()
-  #ended = Promise.resolve()
+  readonly work: RunningWork
+  /** Resolves when the run has ended, or was interrupted at a limit. */
+  readonly ended: Promise<void>
+  readonly #timers: Timers
+  readonly #run: DrainedRun
+  readonly #drainMs: number
+  readonly #ending = new Stopper()
 
-  constructor(environment: Environment, options: DrainOptions) {
-    this.#environment = environment
-    this.#options = options
+  constructor(timers: Timers, run: DrainedRun, drainMs: number) {
+    this.work = run.work
+    this.ended = whenAborted(this.#ending)
+    this.#timers = timers
+    this.#run = run
+    this.#drainMs = drainMs
+    void run.ended.then(() => this.#ending.stop())
+    this.#limit('drainMs', drainMs)
   }
 
-  /** Aborts at the time limit. The work follows this signal instead of the scheduler's. */
-  get expired(): AbortSignal {
-    return this.#expiry.signal
+  get hasEnded(): boolean {
+    return this.#ending.aborted
   }
 
-  /** Resolves when the attempt that was passed to `begin` has ended, or at the time limit. */
-  get ended(): Promise<void> {
-    return this.#ended
+  /** Says which run a closing client waits for. `timeoutMs` is the limit that was passed to `close`. */
+  announce(timeoutMs = Infinity): void {
+    if (!this.work.isRunning) return
+    const [option, limitMs] = this.#drainMs < Infinity ? ['drainMs', this.#drainMs] : ['timeoutMs', timeoutMs]
+    const purpose = `for ${this.#subject} to finish before stopping`
+    if (limitMs === Infinity) warn(`waiting ${purpose}. Set drainMs to limit this wait`)
+    else warn(`waiting up to ${limitMs} ms (${option}) ${purpose}`)
   }
 
-  begin(attempt: DrainedAttempt): void {
-    const { job, drainMs } = this.#options
-    this.#ended = new Promise((resolve) => {
-      const timer = this.#environment.setTimer(drainMs, () => {
-        const message = `run ${attempt.run} of job ${job} did not finish within drainMs (${drainMs} ms), and is interrupted`
-        if (attempt.isWorking()) warn(message)
-        this.#expiry.abort(new Error(message))
-        resolve()
-      })
-      void attempt.ended.then(() => {
-        timer.cancel()
-        resolve()
-      })
+  /** Applies the limit that was passed to `close`, unless the schedule has its own. */
+  limitByClose(timeoutMs: number): void {
+    if (this.#drainMs === Infinity) this.#limit('timeoutMs', timeoutMs)
+  }
+
+  get #subject(): string {
+    return `run ${this.#run.run} of job ${this.#run.job}`
+  }
+
+  #limit(option: 'drainMs' | 'timeoutMs', limitMs: number): void {
+    if (limitMs === Infinity || this.hasEnded) return
+    const timer = this.#timers.setTimer(limitMs, () => {
+      const message = `${this.#subject} did not finish within ${option} (${limitMs} ms), and is interrupted`
+      if (this.work.isRunning) warn(message)
+      this.#run.interrupt(new Error(message))
+      this.#ending.stop()
     })
+    listenTo(this.#ending, () => timer.cancel())
   }
 }

@@ -1,10 +1,10 @@
-// Lists the running and draining schedules of one client, so that retiring a job or closing the client can stop them. It
-// also warns of two live schedules of one job. Several clients of one process may share a job, as they do in tests.
-import { warn } from '../shared/report.ts'
+// Lists the running and draining schedules of one client, so that retiring a job can stop them, and closing the client
+// can wait for them. It also rejects a second live schedule of a job, because only one of the two would execute each run.
+// Several clients of one process may share a job, as they do in tests.
+import { invalid } from '../shared/errors.ts'
 
 export class ScheduleRegistry<Schedule extends { readonly name: string }> {
   readonly #byJob = new Map<string, Set<Schedule>>()
-  readonly #warnedJobs = new Set<string>()
   readonly #isLive: (schedule: Schedule) => boolean
 
   /** A schedule is live until it is told to stop. */
@@ -12,15 +12,14 @@ export class ScheduleRegistry<Schedule extends { readonly name: string }> {
     this.#isLive = isLive
   }
 
+  /** Throws `invalid_option` if the job already has a live schedule. */
   add(schedule: Schedule): void {
     const { name } = schedule
-    if (!this.#warnedJobs.has(name) && this.#isLive(schedule) && this.ofJob(name).some(this.#isLive)) {
-      this.#warnedJobs.add(name)
-      warn(
-        `this client has several schedules of job ${name}. When more than one is due, only one of them executes the run, ` +
-          'so give each task its own job name',
+    if (this.ofJob(name).some(this.#isLive))
+      throw invalid(
+        'name',
+        `this client already has a schedule of job ${name}. Give each task its own job name, or stop the other schedule first`,
       )
-    }
     this.#byJob.set(name, (this.#byJob.get(name) ?? new Set<Schedule>()).add(schedule))
   }
 

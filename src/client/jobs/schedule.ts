@@ -24,17 +24,17 @@ import { jitterOf } from '../../scheduling/jobs/periods.ts'
 import type { Plan } from '../../scheduling/jobs/plan.ts'
 import { describeWarning } from '../../scheduling/jobs/warnings.ts'
 import { isNameMismatch } from '../calls/name-check.ts'
-import { rejectGeneratorFunction } from '../locks/lazy-work.ts'
-import { hasOutcome, whenLost } from '../locks/lock.ts'
+import { whenLost } from '../locks/lock.ts'
 import type { ClientContext } from '../locks/context.ts'
+import { callingWork } from '../locks/running-work.ts'
+import type { RunningWork } from '../locks/running-work.ts'
 import { backoffMs } from '../shared/backoff.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
-import { categoryOf, HoldfastError, isHoldfastError, isPermanent } from '../shared/errors.ts'
-import type { RunAttempt, RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
+import { categoryOf, closed, HoldfastError, isHoldfastError, isPermanent } from '../shared/errors.ts'
+import type { RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
 import { retryDefaultMs } from '../shared/lock-options.ts'
 import { report, warn } from '../shared/report.ts'
-import { stopRequestOf } from '../shared/run-outcome.ts'
 import { listenTo, sleep, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { CallOptions } from '../shared/types.ts'
@@ -71,7 +71,8 @@ interface Attempt {
   readonly run: string
   /** Aborts only the wait for the lock. */
   readonly waiting: AbortController
-  phase: 'waiting' | 'working' | 'releasing'
+  /** Null while the attempt waits for the lock. */
+  work: RunningWork | null
 }
 
 export class RunningSchedule implements Schedule {
@@ -80,10 +81,12 @@ export class RunningSchedule implements Schedule {
   readonly #job: ScheduleRequest
   readonly #plan: Plan
   readonly #stopping = new AbortController()
-  readonly #drain: Drain | null
+  /** Tells the work to stop. */
+  readonly #interruption = new AbortController()
   readonly #loopEnded: Promise<void>
   /** The next scheduled time after each key, computed ahead for the next decision. */
   readonly #precomputed = new Map<number, number>()
+  #drain: Drain | null = null
   #progress: Progress
   #history: History | null = null
   /** The earliest due time that the cluster may have for the job, as far as this scheduler knows. */
@@ -109,11 +112,10 @@ export class RunningSchedule implements Schedule {
   constructor(context: ClientContext, request: ScheduleRequest) {
     context.scope.throwIfEnded()
     const { name, when, options } = request
-    const { catchUpMs, drainMs, jitterMs = 0, startDeadlineMs = Infinity } = options
+    const { catchUpMs, jitterMs = 0, startDeadlineMs = Infinity } = options
     this.name = name
     this.#context = context
     this.#job = request
-    this.#drain = drainMs === undefined ? null : new Drain(context.environment, { job: name, drainMs })
     const startedAt = this.#now()
     const zoned = inTimeZone(when, options.timeZone)
     const next = timetableOf(zoned, Math.max(0, startedAt - Math.ceil(catchUpMs ?? 0)))
@@ -129,7 +131,10 @@ export class RunningSchedule implements Schedule {
       startDeadlineMs,
     }
     this.#progress = initialProgress(this.#plan)
-    this.#loopEnded = this.#loop()
+    const registry = registries.get(context) ?? new ScheduleRegistry<RunningSchedule>((each) => !each.#isStopped())
+    registries.set(context, registry)
+    registry.add(this)
+    this.#loopEnded = this.#loop(registry)
   }
 
   get next(): Date | null {
@@ -138,12 +143,10 @@ export class RunningSchedule implements Schedule {
 
   async stop(): Promise<void> {
     this.#beginStop()
+    const isInside = callingWork().some((work) => work === this.#attempt?.work)
     await this.#loopEnded
-    if (this.#drain === null) await this.#attemptEnded
-    else {
-      await this.#drain.ended
-      await this.#awaitCleanup(this.#attemptEnded, this.#context.environment.clock.now())
-    }
+    if (isInside) return
+    await this.#attemptEnded
     for (const [ended, lostAt] of this.#lostWork) await this.#awaitCleanup(ended, lostAt)
   }
 
@@ -173,15 +176,10 @@ export class RunningSchedule implements Schedule {
     await scope.run(signal, (stop) => operations.announceSchedule(name, { dueAt: null, timeoutMs, signal: stop }))
   }
 
-  /** Stops all schedules of a client that is closing. Returns the end of each drain that it must wait for. */
-  static stopAll(context: ClientContext): Promise<void>[] {
-    const drains: Promise<void>[] = []
-    for (const schedule of registries.get(context)?.all() ?? []) {
-      schedule.#beginStop()
-      const drain = schedule.#drain
-      if (drain !== null && schedule.#attempt !== null && !drain.expired.aborted) drains.push(drain.ended)
-    }
-    return drains
+  /** The drains that a closing client must wait for. */
+  static drainsOf(context: ClientContext): readonly Drain[] {
+    const schedules = registries.get(context)?.all() ?? []
+    return schedules.flatMap((schedule) => (schedule.#drain?.hasEnded === false ? [schedule.#drain] : []))
   }
 
   #upcoming(count: number): readonly Date[] {
@@ -192,22 +190,25 @@ export class RunningSchedule implements Schedule {
   #beginStop(): void {
     if (this.#stopping.signal.aborted) return
     this.#stopping.abort()
-    const attempt = this.#attempt
-    if (attempt !== null)
-      this.#drain?.begin({ run: attempt.run, ended: this.#attemptEnded, isWorking: () => attempt.phase === 'working' })
+    const { drainMs = Infinity } = this.#job.options
+    const interrupt = (reason: unknown): void => this.#interruption.abort(reason)
+    const { run, work } = this.#attempt ?? {}
+    if (run === undefined || !work || drainMs === 0) {
+      if (this.#context.closing.aborted) work?.locks[0].interrupt(closed('the client'))
+      return interrupt(this.#job.options.signal?.reason)
+    }
+    const drained = { job: this.name, run, work, ended: this.#attemptEnded, interrupt }
+    this.#drain = new Drain(this.#context.environment, drained, drainMs)
   }
 
-  async #loop(): Promise<void> {
-    const { resources } = this.#context
+  async #loop(registry: ScheduleRegistry<RunningSchedule>): Promise<void> {
+    const { resources, closing } = this.#context
     const { signal } = this.#job.options
-    const leave = signal === undefined ? () => {} : listenTo(signal, () => this.#beginStop())
+    const stops = signal === undefined ? [closing] : [closing, signal]
+    const unsubscribes = stops.map((stop) => listenTo(stop, () => this.#beginStop()))
     // `client.close()` waits for the last report.
     const resource = { what: 'request', name: this.name, ttlMs: 0, end: () => this.#loopEnded } as const
     resources.add(resource)
-    const registry =
-      registries.get(this.#context) ?? new ScheduleRegistry<RunningSchedule>((each) => !each.#isStopped())
-    registries.set(this.#context, registry)
-    registry.add(this)
     try {
       for (let wakeAt = this.#plan.timetable(this.#now()) ?? Infinity; !this.#isStopped();) {
         this.#wakeUp = new Stopper()
@@ -234,7 +235,7 @@ export class RunningSchedule implements Schedule {
       this.#beginStop()
       resources.remove(resource)
       void this.#attemptEnded.then(() => registry.delete(this))
-      leave()
+      for (const unsubscribe of unsubscribes) unsubscribe()
     }
   }
 
@@ -282,7 +283,7 @@ export class RunningSchedule implements Schedule {
 
   /** Reads the job only if a run is unresolved or still announced. The run whose work is in progress here is left to that work. */
   async #reportAtStop(): Promise<void> {
-    if (this.#attempt !== null && this.#attempt.phase !== 'waiting')
+    if (this.#attempt !== null && this.#attempt.work !== null)
       this.#progress = closeRun(this.#progress, this.#attempt.run)
     const { open, checkedUntil } = this.#progress
     const next = this.#plan.timetable(checkedUntil) ?? Infinity
@@ -300,7 +301,7 @@ export class RunningSchedule implements Schedule {
   #request(request: Decision['request']): number {
     if (this.#attempt !== null || request === null || this.#isStopped()) return Infinity
     if (this.#retry?.run === request.run && this.#retry.notBefore > this.#now()) return this.#retry.notBefore
-    const attempt: Attempt = { run: request.run, waiting: new AbortController(), phase: 'waiting' }
+    const attempt: Attempt = { run: request.run, waiting: new AbortController(), work: null }
     this.#attempt = attempt
     this.#lastRequest = { run: request.run, at: this.#now() }
     this.#attemptEnded = this.#execute(attempt, Math.max(0, request.until - this.#now())).then(() => {
@@ -327,9 +328,10 @@ export class RunningSchedule implements Schedule {
             reject(reason)
           })
           this.#wakeUp.stop()
-          return this.#runWork(attempt, held)
+          attempt.work = callingWork().at(-1) ?? null
+          return this.#job.work({ plannedAt: new Date(run), ...held })
         }
-        const signal = this.#drain?.expired ?? options.signal
+        const { signal } = this.#interruption
         const request = { method: 'schedule', name, run, work, options: { ...options, waitMs, signal } } as const
         const ended = runOnce(this.#context, request, waiting.signal).then(resolve, reject)
       })
@@ -342,32 +344,7 @@ export class RunningSchedule implements Schedule {
     }
   }
 
-  async #runWork(attempt: Attempt, held: RunAttempt): Promise<unknown> {
-    attempt.phase = 'working'
-    try {
-      const { work } = this.#job
-      const result = await work({ plannedAt: new Date(attempt.run), ...held })
-      rejectGeneratorFunction(work, result)
-      this.#warnIfRepeated(held)
-      return result
-    } finally {
-      attempt.phase = 'releasing'
-    }
-  }
-
-  /** A shutdown is not reported as an error, so work that returns normally after one would be repeated silently. */
-  #warnIfRepeated({ lock, signal, run }: RunAttempt): void {
-    const isInterrupted = signal.aborted && stopRequestOf(signal.reason).isShutdown
-    if (!isInterrupted || hasOutcome(lock) || this.#job.options.maxAttempts === 1) return
-    warn(
-      `run ${run.name} of job ${this.name} is not done and may be executed again, ` +
-        'because its work returned after it was told to stop. ' +
-        `${this.#drain === null ? 'Set' : 'Increase'} drainMs to let a run finish at shutdown, ` +
-        `or call lock.release({ outcome: 'done' }) when the work is complete`,
-    )
-  }
-
-  /** Gives work `timeoutMs` from the loss of its lock or the end of its drain to clean up and return. */
+  /** Gives work `timeoutMs` from the loss of its lock to clean up and return. */
   async #awaitCleanup(ended: Promise<void>, stoppedAt: Instant): Promise<void> {
     const { environment, options } = this.#context
     const { timeoutMs = options.timeoutMs } = this.#job.options
@@ -378,8 +355,8 @@ export class RunningSchedule implements Schedule {
     await sleep(environment, { delayMs, signal: returned }).catch(() => {})
   }
 
-  #handleFailure({ run, phase }: Attempt, error: unknown): void {
-    const hasStarted = phase !== 'waiting'
+  #handleFailure({ run, work }: Attempt, error: unknown): void {
+    const hasStarted = work !== null
     const { maxAttempts, retryMs = retryDefaultMs } = this.#job.options
     const category = categoryOf(error)
     if (!hasStarted && (category === 'busy' || category === 'canceled')) return
@@ -469,7 +446,7 @@ export class RunningSchedule implements Schedule {
   }
 
   #isStopped(): boolean {
-    return this.#stopping.signal.aborted || this.#context.scope.hasEnded || this.#job.options.signal?.aborted === true
+    return this.#stopping.signal.aborted || this.#context.closing.aborted || this.#job.options.signal?.aborted === true
   }
 
   #now(): number {

@@ -1,11 +1,16 @@
 // The state that all locks, sessions and elections of one client share: its environment, the resources that it must
 // release when it closes, and the locks that it holds.
 import { TransientMap } from '../../base/transient.ts'
+import type { TransientSet } from '../../base/transient.ts'
 import type { OpenResources } from '../shared/open-resources.ts'
 import type { Platform } from '../calls/platform.ts'
 import type { LeaseManager, RenewalOptions } from '../renewal/lease-manager.ts'
+import type { Timer } from '../shared/clock.ts'
 import type { Operations } from '../calls/operations.ts'
 import type { ResolvedOptions } from '../shared/options.ts'
+import type { Stopper } from '../shared/stop-signal.ts'
+import type { LockLease } from './held-lease.ts'
+import type { RunningWork } from './running-work.ts'
 import type { Scope } from './scope.ts'
 
 export type { EndOptions, OpenResource } from '../shared/open-resources.ts'
@@ -17,7 +22,10 @@ export interface ClientContext {
   readonly leases: LeaseManager
   readonly resources: OpenResources
   readonly ownLocks: OwnLocks
-  /** The client's own scope, which ends when the client is closed. */
+  readonly runningWork: TransientSet<RunningWork>
+  /** Aborts as soon as `close` is called, which stops schedules, campaigns and partition workers. */
+  readonly closing: Stopper
+  /** The client's own scope, which ends when a closing client has drained its schedules. */
   readonly scope: Scope
 }
 
@@ -27,36 +35,40 @@ export interface Environment extends Platform {
   wallClock(): number
   /** Creates the lease manager. In production it renews leases in a worker thread. */
   createLeaseManager(options: RenewalOptions): LeaseManager
+  /** Only in a test cluster: whether it is stopping, so that no run needs to finish and no lock to be released. */
+  isTearingDown?(): boolean
+  /** Only in a test cluster: like `setTimer`, but it also fires if virtual time stands still for long. */
+  setGraceTimer?(delayMs: number, fire: () => void): Timer
   /** Closes idle connections. No exchange may be started afterward. */
   close(): void
 }
 
-interface NamedToken {
-  readonly name: string
-  readonly token: number
-}
-
 /**
- * The locks that this client holds, for diagnosing self-deadlocks: locks are not reentrant, so work that acquires its
- * own lock waits for itself. The client cannot tell whether the same work made the request, so it only warns.
+ * The locks that this client holds. They also serve to diagnose self-deadlocks: locks are not reentrant, so work that
+ * acquires its own lock waits for itself. Parallel parts of one work may do that on purpose, so the client only warns.
  */
 export class OwnLocks {
-  readonly #tokens = new TransientMap<string, readonly number[]>()
+  readonly #byName = new TransientMap<string, readonly LockLease[]>()
   /** The locks for which a possible self-deadlock has been reported since this client acquired them. */
   readonly #reported = new Set<string>()
 
-  add({ name, token }: NamedToken): void {
-    const others = this.#tokens.get(name)
-    this.#tokens.set(name, others === undefined ? [token] : [...others, token])
+  add(lock: LockLease): void {
+    const others = this.#byName.get(lock.name)
+    this.#byName.set(lock.name, others === undefined ? [lock] : [...others, lock])
   }
 
-  remove({ name, token }: NamedToken): void {
-    const left = this.#tokens.get(name)?.filter((other) => other !== token) ?? []
-    if (left.length > 0) this.#tokens.set(name, left)
+  remove(lock: LockLease): void {
+    const { name } = lock
+    const left = this.#byName.get(name)?.filter((other) => other !== lock) ?? []
+    if (left.length > 0) this.#byName.set(name, left)
     else {
-      this.#tokens.delete(name)
+      this.#byName.delete(name)
       this.#reported.delete(name)
     }
+  }
+
+  all(): readonly LockLease[] {
+    return [...this.#byName.values()].flat()
   }
 
   /** Whether to report a long wait for this lock. True once per held lock, however many calls wait for it. */
@@ -68,8 +80,8 @@ export class OwnLocks {
 
   /** Whether this client holds the lock, or the process runs under `holdfast run` with that lock. */
   has(name: string, token?: number): boolean {
-    const held = this.#tokens.get(name)
-    if (held !== undefined && (token === undefined || held.includes(token))) return true
+    const held = this.#byName.get(name)
+    if (held !== undefined && (token === undefined || held.some((lock) => lock.token === token))) return true
     const { HOLDFAST_LOCK: outer, HOLDFAST_TOKEN: ofOuter } = process.env
     return outer === name && (token === undefined || ofOuter === String(token))
   }

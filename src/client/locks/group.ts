@@ -1,8 +1,8 @@
 // The locks of a multi-lock, as users hold them.
 import type { NamedGrant } from '../calls/acquisition.ts'
 import type { HoldfastError } from '../shared/errors.ts'
-import { checkOptions } from '../shared/option-table.ts'
-import { allowManyListeners } from '../shared/stop-signal.ts'
+import { createLiveController } from '../shared/live-signal.ts'
+import { checkOptionsAfter } from '../shared/option-table.ts'
 import type { LockGroup } from '../shared/types.ts'
 import type { ClientContext, EndOptions } from './context.ts'
 import type { HeldLock, HeldLocks } from './lock.ts'
@@ -12,13 +12,12 @@ export class HeldGroup implements LockGroup {
   readonly locks: HeldLocks
   readonly #context: ClientContext
   readonly #session: string | undefined
-  readonly #controller = new AbortController()
+  readonly #controller = createLiveController(this)
 
   constructor(context: ClientContext, locks: HeldLocks, session?: string) {
     this.locks = locks
     this.#context = context
     this.#session = session
-    allowManyListeners(this.#controller.signal)
     for (const { signal } of locks) {
       if (signal.aborted) this.#controller.abort(signal.reason)
       else signal.addEventListener('abort', () => this.#controller.abort(signal.reason), { once: true })
@@ -49,9 +48,15 @@ export class HeldGroup implements LockGroup {
     for (const lock of this.#unreleased()) lock.assertHeld()
   }
 
-  async release(options: EndOptions = {}): Promise<void> {
-    checkOptions('group.release', options)
-    const { signal, timeoutMs } = options
+  release(options: EndOptions = {}): Promise<void> {
+    return checkOptionsAfter(this.#release({ ...options }), 'group.release', options)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release()
+  }
+
+  async #release({ signal, timeoutMs }: EndOptions): Promise<void> {
     const { cluster } = this.locks[0]
     const locks: NamedGrant[] = []
     let response: Promise<(grant: NamedGrant) => boolean> | null = null
@@ -68,10 +73,6 @@ export class HeldGroup implements LockGroup {
       this.locks.map((lock) => lock.release({ by: () => together({ lock: lock.name, token: lock.token }) })),
     )
     for (const end of ends) if (end.status === 'rejected') throw end.reason
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.release()
   }
 
   /** The locks that have not been released, or all locks once every one has been. */

@@ -15,13 +15,16 @@ import type { Period } from '../shared/clock.ts'
 import { categoryOf, lockLost, revoked } from '../shared/errors.ts'
 import type { HoldfastError, LeaseSubject } from '../shared/errors.ts'
 import type { Lease, LeaseHandle } from '../renewal/lease-manager.ts'
-import { allowManyListeners } from '../shared/stop-signal.ts'
+import { createLiveController } from '../shared/live-signal.ts'
 
 export type LeaseEvents = Required<Pick<Lease, 'lost' | 'revoked'>>
 
 export type LeaseEnd =
   | { readonly kind: 'released' | 'unconfirmed' | 'abandoned' }
   | { readonly kind: 'lost'; readonly reason: HoldfastError }
+
+/** What closing needs to know of a lock. */
+export type LockLease = HeldLease & { readonly name: string; readonly token: number }
 
 type State =
   | { readonly kind: 'held'; readonly handle: LeaseHandle }
@@ -63,8 +66,7 @@ export abstract class HeldLease {
   get signal(): AbortSignal {
     const reason = this.loss ?? this.#interruption
     if (this.#controller === null) {
-      this.#controller = new AbortController()
-      allowManyListeners(this.#controller.signal)
+      this.#controller = createLiveController(this)
       if (reason !== null) this.#controller.abort(reason)
     }
     return this.#controller.signal

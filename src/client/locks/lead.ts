@@ -1,7 +1,7 @@
 // Implements `lead`, which runs a function during each term of leadership until the function has finished.
 import { leftMs } from '../shared/clock.ts'
 import type { Period } from '../shared/clock.ts'
-import { categoryOf, isHoldfastError } from '../shared/errors.ts'
+import { categoryOf, closed, isHoldfastError } from '../shared/errors.ts'
 import { report, runGuarded } from '../shared/report.ts'
 import { listenTo } from '../shared/stop-signal.ts'
 import type { ClientWork, LeadOptions } from '../shared/types.ts'
@@ -9,6 +9,7 @@ import { runCampaign } from './campaign.ts'
 import type { TermEnd } from './campaign.ts'
 import type { ClientContext } from './context.ts'
 import { campaignFailed, leaderMetadata } from './election.ts'
+import { rejectLazyResult } from './lazy-work.ts'
 import type { HeldLock } from './lock.ts'
 import { acquireInDedicatedSession } from './long-wait.ts'
 import type { HeldSession } from './session.ts'
@@ -28,9 +29,14 @@ type ErrorReporter = (subject: string, error: unknown) => void
  */
 export async function lead(context: ClientContext, { name, options: given, work }: LeadRequest): Promise<void> {
   const { signal: caller, onError } = given
-  if (caller?.aborted === true) return
+  if (caller?.aborted === true || context.closing.aborted) return
   const stopping = new AbortController()
   const leave = caller === undefined ? null : listenTo(caller, () => stopping.abort(caller.reason))
+  let leadership: HeldLock | null = null
+  const leaveClient = listenTo(context.closing, () => {
+    leadership?.interrupt(closed('the client'))
+    stopping.abort()
+  })
   const options = { ...given, signal: stopping.signal, waitMs: Infinity, metadata: leaderMetadata(given) }
   const callbackErrors: unknown[] = []
   const onCallbackError = (error: unknown): void => {
@@ -49,11 +55,12 @@ export async function lead(context: ClientContext, { name, options: given, work 
         await session?.closeLost(stop)
         return acquireInDedicatedSession(context, name, { ...options, signal: stop }, (opened) => (session = opened))
       },
-      serve: (lock) => serveTerm(context, lock, { name, options, work }, reportError),
+      serve: (lock) => serveTerm(context, (leadership = lock), { name, options, work }, reportError),
       onError: (error) => reportError(campaignFailed(name), error),
     })
   } finally {
     leave?.()
+    leaveClient()
     stopping.abort()
   }
   if (callbackErrors.length > 0) throw callbackErrors[0]
@@ -71,6 +78,7 @@ async function serveTerm(
   let remaining: Period = { from: clock.now(), ms: 0 }
   const work: ClientWork<unknown> = async (held) => {
     const result = await request.work(held)
+    rejectLazyResult('lead', name, result)
     remaining = { from: clock.now(), ms: lock.remainingMs() }
     hasFinished = lock.loss === null && lock.revocation === null
     return result

@@ -91,8 +91,9 @@ export class RunningWorker implements PartitionWorker {
   async #run(): Promise<void> {
     const context = this.#context
     const { signal: caller } = this.#options
-    const unsubscribe = caller === undefined ? () => {} : listenTo(caller, () => this.#stopping.abort())
-    if (caller?.aborted === true) this.#stopping.abort()
+    const stops = caller === undefined ? [context.closing] : [context.closing, caller]
+    const unsubscribes = stops.map((stop) => listenTo(stop, () => this.#stopping.abort()))
+    if (stops.some(({ aborted }) => aborted)) this.#stopping.abort()
     const siblings = workersOf.get(context) ?? new Set()
     workersOf.set(context, siblings.add(this))
     for (const sibling of siblings) sibling.#membership?.update()
@@ -104,7 +105,7 @@ export class RunningWorker implements PartitionWorker {
     }).catch((error: unknown) => this.#report(error, null))
     siblings.delete(this)
     for (const sibling of siblings) sibling.#membership?.update()
-    unsubscribe()
+    for (const unsubscribe of unsubscribes) unsubscribe()
     this.#workload.stop()
     await this.#workload.drained()
   }

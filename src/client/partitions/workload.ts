@@ -12,14 +12,15 @@ import {
 } from '../../scheduling/partitions/health.ts'
 import type { Health, RetryPolicy, Streak } from '../../scheduling/partitions/health.ts'
 import type { ClientContext } from '../locks/context.ts'
-import { warnIfLazy } from '../locks/lazy-work.ts'
+import { rejectLazyResult } from '../locks/lazy-work.ts'
 import { HeldLock, whenLost } from '../locks/lock.ts'
 import { scheduleOverlapWarning } from '../locks/with-lock.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Timer } from '../shared/clock.ts'
+import { createLiveController } from '../shared/live-signal.ts'
 import type { PartitionWork } from '../shared/partition-types.ts'
 import { causeText } from '../shared/run-outcome.ts'
-import { allowManyListeners, listenTo, sleep, Stopper } from '../shared/stop-signal.ts'
+import { listenTo, sleep, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { ClientLock } from '../shared/types.ts'
 
@@ -192,13 +193,12 @@ export class Workload implements Health {
 
   /** Calls the work with a signal of its own, which also stops what the work leaves behind. Returns the cause if it threw. */
   async #workOnce({ partition, signal: stopping }: Task, lock: ClientLock): Promise<string | null> {
-    const call = new AbortController()
+    const call = createLiveController(lock)
     const { signal } = call
-    allowManyListeners(signal)
     const unsubscribe = listenTo(lock.signal, () => call.abort(stopping.reason ?? lock.signal.reason))
     try {
       const result = await this.#deps.work({ partition, lock, token: lock.token, signal })
-      warnIfLazy('partitions', lock.name, result)
+      rejectLazyResult('partitions', lock.name, result)
       return null
     } catch (error) {
       const isAbort = error instanceof Error && (error.name === 'AbortError' || error.cause === signal.reason)

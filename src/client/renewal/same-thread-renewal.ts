@@ -61,7 +61,7 @@ export function renewInThisThread(
     receive: () => fromRenewer.shift(),
     close: async () => {
       isClosed = true
-      renewer.run()
+      renewer.stop()
     },
   }
 }

@@ -68,10 +68,10 @@ export interface ScheduleOptions extends Omit<OnceOptions, 'waitMs'> {
   readonly startDeadlineMs?: number | undefined
   /**
    * How long a run in progress may continue after `stop()`, `signal` or `client.close()`, before its work is asked to
-   * stop. Its lease is renewed meanwhile. Default: `stop()` waits without a limit, and the other two do not wait.
+   * stop. Its lease is renewed meanwhile. 0 asks it at once. Default: no limit.
    */
   readonly drainMs?: number | undefined
-  /** Stops the schedule when it aborts, and asks any running work to stop, after `drainMs` if that is set. */
+  /** Stops the schedule when it aborts, like `stop`. A run in progress may finish; see `drainMs`. */
   readonly signal?: AbortSignal | undefined
   /**
    * Called when an attempt of this client fails, as soon as its work loses the lock (`lock_lost`), when a run is given up
@@ -90,8 +90,8 @@ export interface Schedule extends AsyncDisposable {
    */
   readonly next: Date | null
   /**
-   * Stops starting new runs. Resolves when any running work has finished, so the work itself must not await it. If the
-   * work loses its lock or outlasts `drainMs`, the wait ends at most `timeoutMs` later.
+   * Stops starting new runs. Resolves when any running work has finished, unless that work makes the call. If the
+   * work loses its lock, the wait ends at most `timeoutMs` later.
    */
   stop(): Promise<void>
 }

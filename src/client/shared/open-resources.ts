@@ -22,7 +22,12 @@ export interface ExpiringResource extends Unconfirmed {
 }
 
 export interface OpenResource extends ExpiringResource {
-  /** Releases the resource because the client is closing. Rejects if no node confirmed that; it may be called again. */
+  /** Cancels the resource's own calls and aborts its signals, because the client is closing. */
+  beginClose?(reason: HoldfastError): void
+  /**
+   * Ends the resource, once a closing client has waited for its holders. Rejects if it is left to expire, or no node
+   * confirmed its end. It may be called again.
+   */
   end(reason: HoldfastError, options: EndOptions): Promise<void>
 }
 
@@ -43,9 +48,15 @@ export class OpenResources {
   readonly #unconfirmed = new Map<OpenResource, Instant>()
   readonly #closing = new Stopper()
   #pruneAt = unconfirmedMin
+  #isClosed = false
 
   constructor(environment: Time & { random(): number }) {
     this.#environment = environment
+  }
+
+  /** Whether `endAll` has finished. The client then sends nothing more. */
+  get isClosed(): boolean {
+    return this.#isClosed
   }
 
   add(resource: OpenResource): void {
@@ -96,6 +107,10 @@ export class OpenResources {
     }
   }
 
+  interruptAll(reason: HoldfastError): void {
+    for (const resource of [...this.#open]) resource.beginClose?.(reason)
+  }
+
   /** Ends all resources and returns those that no node confirmed. `timeoutMs` applies to each call. */
   async endAll({ timeoutMs }: { readonly timeoutMs: number }): Promise<readonly Unconfirmed[]> {
     const timer = this.#environment.setTimer(timeoutMs, () => this.#closing.stop())
@@ -108,6 +123,7 @@ export class OpenResources {
     await Promise.all([...this.#open, ...this.#unconfirmed.keys()].map(end))
     while (this.#ending.size > 0) await Promise.all(this.#ending.values())
     timer.cancel()
+    this.#isClosed = true
     this.#pruneExpired()
     return [...this.#unconfirmed.keys()].map(({ what, name }) => ({ what, name }))
   }

@@ -1,9 +1,8 @@
 // Lists the options of every public method with their validators, so that mistakes are reported before anything is
 // sent.
 //
-// An option that a method lists takes effect. An option that only other methods list is ignored with a process warning,
-// because programs pass one object to several methods. Any other name is rejected as a typo: ignoring `ttl` or `onlost`
-// would produce a lock that behaves differently than intended.
+// An option that a method lists takes effect, and any other is rejected: ignoring `ttl`, or `onLost` for the lock of a
+// session, would produce a lock that behaves differently than intended.
 import { invalid, mustBe } from './errors.ts'
 import {
   checkFunction,
@@ -90,8 +89,10 @@ const oneLock = {
   permits: shareOption,
   once: runOption,
   maxAttempts: runOption,
-  // Programs pass the options of a schedule to other methods too, so `retryMs` without `once` is not an error.
-  retryMs: ((_, { options }) => checkRun({ once: 'run', retryMs: options.retryMs })) satisfies Check,
+  retryMs: ((_, { options }) => {
+    if (options.once === undefined) throw invalid('retryMs', 'is valid only with `once`')
+    checkRun(options)
+  }) satisfies Check,
   keep: runOption,
 }
 /** `lead` waits forever, so it has no use for `timeoutMs`. */
@@ -153,8 +154,8 @@ const checkedCalls = {
     jitterMs: rule('a finite number of milliseconds, 0 or more', (ms) => Number.isFinite(ms) && Number(ms) >= 0),
     startDeadlineMs: rule('a number of milliseconds, 1000 or more', (ms) => typeof ms === 'number' && ms >= 1000),
     drainMs: rule(
-      `a number of milliseconds from 0 to ${drainMaxMs}`,
-      (ms) => typeof ms === 'number' && ms >= 0 && ms <= drainMaxMs,
+      `a number of milliseconds from 0 to ${drainMaxMs}, or Infinity`,
+      (ms) => typeof ms === 'number' && ms >= 0 && (ms <= drainMaxMs || ms === Infinity),
     ),
     onError: callback,
   } satisfies Checks<ScheduleOptions>,
@@ -217,7 +218,7 @@ const checkedCalls = {
   'election.proclaim': call,
 }
 
-/** An invalid option must not prevent a release, so for these methods even an unknown name only causes a warning. */
+/** An invalid option must not prevent a release, so for these methods only the names are checked. */
 const ending = { signal: checkedWhereUsed, timeoutMs: checkedWhereUsed } satisfies Checks<CallOptions>
 const endingCalls = {
   'lock.release': { ...ending, outcome: checkedWhereUsed, cause: checkedWhereUsed } satisfies Checks<ReleaseOptions>,
@@ -233,9 +234,8 @@ export type CallName = keyof typeof table
 export type OptionName = { [Name in CallName]: keyof (typeof table)[Name] }[CallName]
 
 const optionNames: ReadonlySet<string> = new Set(Object.values(table).flatMap((checks) => Object.keys(checks)))
-const warned = new Set<string>()
 
-/** Throws `invalid_option` for an invalid value or unknown name, and warns about options that this method ignores. */
+/** Throws `invalid_option` for an invalid value, and for an option that this method would ignore. */
 export function checkOptions(called: CallName, options: unknown): void {
   const isEnding = Object.hasOwn(endingCalls, called)
   if (typeof options !== 'object' || options === null) {
@@ -248,9 +248,7 @@ export function checkOptions(called: CallName, options: unknown): void {
   if (entries.length === 0 && Object.getPrototypeOf(options) === Object.prototype) return
   const checks: Readonly<Record<string, Check>> = table[called]
   for (const [name, given] of entries) {
-    if (given === undefined || Object.hasOwn(checks, name)) continue
-    if (!optionNames.has(name) && !isEnding) throw unknownOption(called, name)
-    warnOnce(called, name)
+    if (given !== undefined && !Object.hasOwn(checks, name)) throw unknownOption(called, name)
   }
   for (const name in checks) {
     const given: unknown = Reflect.get(options, name)
@@ -258,23 +256,23 @@ export function checkOptions(called: CallName, options: unknown): void {
   }
 }
 
+/** For a call that releases locks: rejects an invalid option once the call has succeeded without it. */
+export async function checkOptionsAfter(
+  ending: Promise<void>,
+  called: keyof typeof endingCalls,
+  options: unknown,
+): Promise<void> {
+  await ending
+  checkOptions(called, options)
+}
+
 function unknownOption(called: CallName, name: string): Error {
+  const others = Object.entries(table).flatMap(([other, checks]) => (Object.hasOwn(checks, name) ? [other] : []))
+  if (others.length > 0)
+    return invalid(name, `is not an option of ${called}(), so remove it there. It belongs to ${others.join(', ')}`)
   const candidates = [...Object.keys(table[called]), ...optionNames]
   const meant = candidates.find((candidate) => candidate.toLowerCase().startsWith(name.toLowerCase()))
   return invalid(name, `there is no such option${meant === undefined ? '' : `; did you mean ${meant}?`}`)
-}
-
-function warnOnce(called: CallName, name: string): void {
-  // Unknown names share one warning per method, which bounds the size of the set.
-  const key = optionNames.has(name) ? `${called} ${name}` : called
-  if (warned.has(key)) return
-  warned.add(key)
-  const others = Object.entries(table).flatMap(([other, checks]) => (Object.hasOwn(checks, name) ? [other] : []))
-  const advice = others.length === 0 ? 'There is no such option' : `It is an option of ${others.join(', ')}`
-  process.emitWarning(`${called}() ignores the option ${name}. ${advice}`, {
-    type: 'HoldfastWarning',
-    code: 'HOLDFAST_IGNORED_OPTION',
-  })
 }
 
 function rule(expected: string, isMet: (value: unknown) => boolean): Check {

@@ -85,6 +85,11 @@ function relay(signal: AbortSignal): Relay {
   return { stopper, stop }
 }
 
+/** Resolves when the signal has aborted. Its listener stays until then, so the signal must not outlive the caller. */
+export function whenAborted(signal: StopSignal): Promise<void> {
+  return new Promise((resolve) => (signal.aborted ? resolve() : listenTo(signal, () => resolve())))
+}
+
 /** Resolves after `delayMs`, or rejects with `aborted` if the signal aborts first. */
 export function sleep(
   environment: Timers,

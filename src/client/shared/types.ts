@@ -238,8 +238,8 @@ export interface Lock extends AsyncDisposable {
   readonly sequence: number
   /**
    * Aborts before another client can acquire the lock, unless it is taken by force, as with `break`. If the lock was
-   * lost or revoked, the reason is a `HoldfastError` with code `lock_lost`. Release a revoked lock as soon as the work
-   * has stopped.
+   * lost or revoked, the reason is a `HoldfastError` with code `lock_lost`. It also aborts with `closed` when the
+   * client closes. In both cases, release the lock as soon as the work has stopped. Reading it checks the clock.
    */
   readonly signal: AbortSignal
   /**
@@ -282,8 +282,9 @@ export interface ClientLock extends Lock {
   /** The job run for which the lock is held; null unless it was acquired with `once`. */
   readonly run: HeldRun | null
   /**
-   * Releases the lock like `Lock.release`. For a lock acquired with `once`, only this call marks the run as done. If
-   * the lock is disposed of first, or its client or session is closed, the attempt counts as failed.
+   * Releases the lock like `Lock.release`. A lock acquired with `once` needs an `outcome`. Without a valid one, the
+   * lock is released, the run is given up, and the call rejects with `invalid_option`. If the lock is disposed of
+   * first, or its session is closed, the attempt counts as failed.
    */
   release(options?: ReleaseOptions): Promise<void>
   /**
@@ -296,7 +297,7 @@ export interface ClientLock extends Lock {
 /** The options of `ClientLock.release`. */
 export interface ReleaseOptions extends CallOptions {
   /**
-   * The outcome of the run, for a lock acquired with `once`. Default: `done`. An explicit `done` is sent even if the
+   * The outcome of the run, which a lock acquired with `once` requires. `done` is sent even if the
    * lock was lost, and is accepted unless the next attempt has started. `interrupted` is for an orderly shutdown: it
    * uses no attempt, up to ten times per run, unless `maxAttempts` is 1.
    */
@@ -372,7 +373,7 @@ export interface Session extends AsyncDisposable {
   acquire(name: string, options?: InSession<AcquireOptions>): Promise<ClientLock>
   /** Like `LockClient.tryAcquire`. Resolves to null if the lock was held at every attempt. */
   tryAcquire(name: string, options?: InSession<TryAcquireOptions>): Promise<ClientLock | null>
-  /** Closes the session, which releases all its locks and cancels its queued requests. */
+  /** Cancels the session's queued requests, waits for its running work, and closes it, which releases all its locks. */
   close(options?: CallOptions): Promise<void>
 }
 
@@ -388,8 +389,8 @@ export interface LockSession extends ClientSession {
    * Like `LockClient.withLock`, but the session keeps the lock alive. The work's signal also aborts when the session is
    * lost or closed.
    *
-   * Closing the session or its client waits for the work, so the work itself must not await that. If the work outlasts
-   * the `timeoutMs` of `close`, the session is no longer renewed and expires within its TTL. The session's `close` then
+   * Closing the session or its client waits for the work, unless the work itself makes that call. If the work outlasts
+   * a `timeoutMs` that is passed to `close`, the session is no longer renewed and expires within its TTL. The session's `close` then
    * rejects with `closed`, and the client's `close` reports the session as unconfirmed.
    */
   withLock<Result>(name: string, work: ClientWork<Result>, options?: InSession<WithLockOptions>): Promise<Result>
@@ -470,9 +471,10 @@ export interface ElectOptions<Value = unknown> extends HoldingOptions, Pick<Acqu
   readonly owner?: string | undefined
   /**
    * Called each time this candidate becomes the leader. Its leadership ends when `lock.signal` aborts. If the callback
-   * rejects, the leader steps down and campaigns again.
+   * rejects, the leader steps down and campaigns again. If its promise is pending when the client closes, the client
+   * waits for it and then steps down. Otherwise, the leader must `resign`, or its term is left to expire.
    */
-  readonly onElected?: ((lock: Lock) => void) | undefined
+  readonly onElected?: ((lock: Lock) => unknown) | undefined
   /**
    * Called when leadership is lost or revoked, but not after `resign`. The candidate then campaigns again
    * automatically. Revoked leadership is kept until it is released or reaches its deadline, unless the promise of

@@ -30,8 +30,8 @@ t.test('every way to give up a lock publishes one release', async (t) => {
   const session = await client.session()
   await session.acquire('in-session')
   await session.close()
-  await client.acquire('at-close')
-  await client.close()
+  const atClose = await client.acquire('at-close')
+  await Promise.all([client.close(), atClose.release()])
   t.same(events, [
     ...['grant twice', 'release twice', 'grant a', 'grant b', 'release a', 'release b'],
     ...['grant in-session', 'release in-session', 'grant at-close', 'release at-close'],

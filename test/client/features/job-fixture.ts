@@ -30,7 +30,7 @@ function jobOf(cluster: TestCluster, t: Test, when: When = '59 23 * * *') {
     const { work, clockAheadMs = 0, latencyMs = 0, when: own = when, ...options } = given
     const client = cluster.client({ clockAheadMs, latencyMs, ttlMs: 2_000, timeoutMs: 1_000 })
     const noted: ScheduledWork = (held) => (begun.push(`${held.run.name} ${held.run.attempt}`), work?.(held))
-    t.teardown(() => crashed.has(client) || cluster.until(client.close()))
+    t.teardown(() => crashed.has(client) || cluster.until(client.close({ timeoutMs: 1_000 })))
     return { client, schedule: client.schedule(t.name, own, noted, { onError: (e) => errors.push(e), ...options }) }
   }
   const url = `${cluster.endpoints[0]}/v1/jobs/${encodeURIComponent(t.name)}`

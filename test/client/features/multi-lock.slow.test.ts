@@ -62,7 +62,8 @@ t.test(
     await cluster.advance(260_000)
     t.match(await cluster.until(client.inspect('a')), { severalCount: 1, waitingForSeveral: [{ busy: ['b'] }] })
     await b.release()
-    t.ok((await waiting).remainingMs() > 0)
+    await using group = await waiting
+    t.ok(group.remainingMs() > 0)
   },
 )
 

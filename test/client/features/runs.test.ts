@@ -3,6 +3,7 @@ import t from 'tap'
 import { channel } from 'node:diagnostics_channel'
 import type { RunWork } from '../../../src/client/index.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
+import { releaseOnAbort } from '../../support/client/release-on-abort.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
 t.teardown(() => cluster.stop())
@@ -27,26 +28,22 @@ t.test('the first caller fails, the second completes the run, and the third lear
   await t.rejects(client.once('outer', once, crash), { code: 'attempts_exhausted' })
 })
 
-t.test('a run is not done by disposing, closing or losing its lock', async (t) => {
+t.test('a run is not done by disposing or losing its lock, or by closing its session', async (t) => {
   const asked = { once, maxAttempts: 10 }
-  const closing = cluster.client()
   const adopting = cluster.client()
   const session = await client.session()
   await (await client.acquire('left', asked))[Symbol.asyncDispose]()
-  await closing.acquire('left', asked)
-  await closing.close()
   await session.acquire('left', asked)
   await session.close()
   await cluster.loseLock(await client.acquire('left', asked))
-  await adopting.adopt('left', (await client.acquire('left', asked)).token)
+  releaseOnAbort(await adopting.adopt('left', (await client.acquire('left', asked)).token))
   await adopting.close()
-  t.match(await lastRun('left'), { state: 'failed', attempt: 4, failures: { length: 5 } })
+  t.match(await lastRun('left'), { state: 'failed', attempt: 4, failures: { length: 4 } })
   {
     await using lock = await client.acquire('left', asked)
-    await t.rejects(lock.release({ outcome: 'fail' as 'failed' }), { code: 'invalid_option' })
-    await lock.release()
+    await lock.release({ outcome: 'done' })
   }
-  t.match(await lastRun('left'), { state: 'done', attempt: 4 })
+  t.match(await lastRun('left'), { state: 'done', attempt: 5 })
 })
 
 t.test(
@@ -113,7 +110,7 @@ t.test('a retried release keeps its original outcome', async (t) => {
   const done = await cutOff.acquire('done', { once })
   const partition = cluster.partition([cutOff])
   await t.rejects(cluster.until(failed.release({ outcome: 'failed' })), { code: 'outcome_unknown' })
-  await t.rejects(cluster.until(done.release()), { code: 'outcome_unknown' })
+  await t.rejects(cluster.until(done.release({ outcome: 'done' })), { code: 'outcome_unknown' })
   await partition.heal()
   await cluster.advance(3_000)
   await cluster.until(cutOff.close())

@@ -85,25 +85,22 @@ t.test('H51 the runs after one whose scheduler crashed before it announced the n
   t.same(missedIn(errors), ['2026-12-25T23:59:00Z', '2026-12-26T23:59:00Z'])
 })
 
-t.test('a client warns once of a job that has several of its live schedules', async (t) => {
+t.test('a client rejects a second live schedule of a job, and keeps the first', async (t) => {
   const { errors, start } = jobOf(t)
-  const warnings = t.capture(process, 'emitWarning')
   const { client, schedule } = start()
   const add = (name: string, signal?: AbortSignal) => client.schedule(name, '@yearly', () => {}, { signal })
   start()
   add('another job')
-  add(t.name, AbortSignal.abort())
   void schedule.stop()
+  add(t.name, AbortSignal.abort())
   const reload = new AbortController()
   add(t.name, reload.signal)
   reload.abort()
-  add(t.name)
-  t.same(warnings.args(), [], 'other clients, other jobs and stopped schedules do not count')
-  for (const name of [t.name, t.name, 'another job']) add(name)
-  t.match(warnings.args(), [
-    [/several schedules of job a client warns .* give each task its own job name$/, 'HoldfastWarning'],
-    [/several schedules of job another job\./, 'HoldfastWarning'],
-  ])
+  // Other clients, other jobs and stopped schedules do not count.
+  const live = add(t.name)
+  for (const name of [t.name, 'another job'])
+    t.throws(() => add(name), { code: 'invalid_option', message: `this client already has a schedule of job ${name}.` })
+  t.not(live.next, null)
   t.same(errors, [])
 })
 
@@ -145,7 +142,7 @@ t.test('with the defaults, five machines complete a run whose dependency is down
 
 t.test('a run survives a rolling deployment that replaces every process, and uses no attempt', async (t) => {
   const { errors, start } = jobOf(t)
-  const old = [1, 2, 3].map(() => start({ work: untilAborted }).client)
+  const old = [1, 2, 3].map(() => start({ work: untilAborted, drainMs: 0 }).client)
   await cluster.advance(2_000)
   for (const client of old) {
     start()
@@ -215,7 +212,7 @@ t.test('a running scheduler picks up the latest run when earlier ones were forgo
 
 t.test('a deployment during a run that has lasted several periods loses none of their runs', async (t) => {
   const { begun, errors, start } = jobOf(t, '59 * * * *')
-  const { client } = start({ work: untilAborted })
+  const { client } = start({ work: untilAborted, drainMs: 0 })
   await cluster.advance(2_000)
   await jumpTo('2026-12-25T02:10:00Z')
   start()
@@ -412,7 +409,7 @@ t.test('a scheduler executes a retried run, even after its period', async (t) =>
 
 t.test('a successor that is cut off during a deployment still completes the interrupted run', async (t) => {
   const { begun, errors, start } = jobOf(t, '* * * * *')
-  const old = start({ work: untilAborted }).client
+  const old = start({ work: untilAborted, drainMs: 0 }).client
   await cluster.advance(21_000)
   const partition = cluster.partition([start().client])
   await cluster.until(old.close())
@@ -440,7 +437,7 @@ t.test('a deployment hands over an attempt that an operator added', async (t) =>
   const { begun, start, post } = jobOf(t)
   const options = { maxAttempts: 2, retryMs: 100 }
   const work: ScheduledWork = (held) => (begun.length > 2 ? untilAborted(held) : Promise.reject(new Error('down')))
-  const old = start({ ...options, work }).client
+  const old = start({ ...options, work, drainMs: 0 }).client
   await cluster.advance(5_000)
   await post('retry')
   await cluster.advance(11_000)

@@ -13,7 +13,7 @@ const onError = (): void => {}
 const uses: Record<string, (client: LockClient, work: Work) => unknown> = {
   'a lock': (client, work) => client.withLock(lock, work).catch(onError),
   leadership: (client, work) => client.lead(lock, work, { onError }),
-  'a run': (client, work) => client.schedule(lock, '59 23 * * *', work, { onError }),
+  'a run': (client, work) => client.schedule(lock, '59 23 * * *', work, { onError, drainMs: 0 }),
   'a partition': (client, work) => client.partitions('orders', 1, work, { onError }),
 }
 
@@ -46,7 +46,7 @@ async function startWork(t: Test, use: (client: LockClient, work: Work) => unkno
 for (const [name, use] of Object.entries(uses)) {
   t.test(`a close that gives up leaves ${name} to expire, and says so`, async (t) => {
     const { cluster, client, warnings, isHeld } = await startWork(t, use)
-    const { unconfirmed } = await cluster.until(client.close())
+    const { unconfirmed } = await cluster.until(client.close({ timeoutMs: 1000 }))
     await cluster.advance(1000)
     t.ok(await isHeld())
     t.equal(unconfirmed.length, 1)

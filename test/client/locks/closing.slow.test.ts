@@ -1,14 +1,17 @@
 import t from 'tap'
 import { setTimeout as wait } from 'node:timers/promises'
+import { whenAborted } from '../../../src/client/shared/stop-signal.ts'
 import { gate, lost, ManualLeaseManager, startWorld } from '../../support/client/client-world.ts'
+import { releaseOnAbort } from '../../support/client/release-on-abort.ts'
 
-t.test('close() ends all locks, sessions, waits and campaigns', async (t) => {
+t.test('close() ends all sessions, waits and campaigns, and waits for the releases', async (t) => {
   const { client, other, queued, free, leases, member } = await startWorld(t)
   const lock = await client.acquire('a lock')
   const session = await client.session()
-  await session.acquire('in a session')
-  await client.acquire('a long one', { waitMs: Infinity })
-  await client.elect('an office').elected()
+  const inSession = await session.acquire('in a session')
+  const long = await client.acquire('a long one', { waitMs: Infinity })
+  const leadership = await client.elect('an office').elected()
+  for (const held of [lock, inSession, long, leadership]) releaseOnAbort(held)
   await other().acquire('busy')
   const waits = [client.acquire('busy'), session.acquire('busy'), client.acquire('busy', { waitMs: Infinity })]
   await queued('busy', 3)
@@ -31,7 +34,8 @@ t.test('after close() every call fails as closed, and another close() returns th
   const { client, sent } = await startWorld(t)
   const session = await client.session()
   const lock = await client.acquire('x')
-  const first = await client.close()
+  t.capture(process, 'emitWarning')
+  const first = await client.close({ timeoutMs: 30 })
   t.equal(await client.close(), first)
   const before = sent.length
   const closed = { name: 'HoldfastError', code: 'closed' }
@@ -53,7 +57,7 @@ t.test('after close() every call fails as closed, and another close() returns th
 
 t.test('close() reports what it could not confirm', async (t) => {
   const { client, other, queued, intercept: meddle } = await startWorld(t, { timeoutMs: 100 })
-  await client.acquire('lock')
+  releaseOnAbort(await client.acquire('lock'))
   const session = await client.session()
   await other().acquire('busy')
   const waiting = client.acquire('busy')
@@ -118,8 +122,8 @@ t.test('close() at any moment of an acquire leaves no lock behind', async (t) =>
     })
     const acquiring = [client.acquire('alone'), client.acquire('own session', { waitMs: Infinity })]
     for (const outcome of await Promise.allSettled(acquiring)) {
-      if (outcome.status === 'fulfilled') t.equal(outcome.value.signal.aborted, true)
-      else t.match(outcome.reason, { code: 'closed' })
+      if (outcome.status === 'rejected') t.match(outcome.reason, { code: 'closed' })
+      else await whenAborted(outcome.value.signal).then(() => outcome.value.release())
     }
     t.same(await closing, { unconfirmed: [] })
     const before = sent.length
@@ -130,13 +134,16 @@ t.test('close() at any moment of an acquire leaves no lock behind', async (t) =>
   }
 })
 
-t.test('close() at any moment of a campaign resigns', async (t) => {
+t.test('close() at any moment of a campaign leaves nothing behind', async (t) => {
   const { other, intercept: meddle, free, member } = await startWorld(t)
   for (let ticks = 0; ticks < 40; ticks++) {
     const leases = new ManualLeaseManager()
     const client = other({}, leases)
     meddle(ticks % 2 === 0 ? null : (_, go) => inTicks(ticks, () => {}).then(go))
-    const election = client.elect('office', { onLost: () => t.fail('nothing was lost') })
+    const election = client.elect('office', {
+      onElected: ({ signal }) => signal.addEventListener('abort', () => void election.resign()),
+      onLost: () => t.fail('nothing was lost'),
+    })
     await inTicks(ticks, () => {})
     t.same(await client.close(), { unconfirmed: [] })
     await t.rejects(election.elected(), { code: 'closed' })
@@ -214,12 +221,12 @@ t.test('if work does not end in time, close() leaves its lock held and reports i
 })
 
 t.test('await using closes a client at the end of the block', async (t) => {
-  const { other, free } = await startWorld(t)
+  const { other, member } = await startWorld(t)
   {
     await using client = other()
-    await client.acquire('block')
+    await client.session()
   }
-  await free('block')
+  t.same((await member.app.inject('/v1/sessions')).json().sessions, [])
 })
 
 t.test('close() retries unconfirmed releases, and reports those that fail again', async (t) => {
@@ -262,7 +269,7 @@ t.test('close() waits for releases that are already in flight', async (t) => {
 
 t.test('close() does not report a lock that turns out to have ended before', async (t) => {
   const { client, intercept: meddle } = await startWorld(t)
-  await client.acquire('lock')
+  releaseOnAbort(await client.acquire('lock'))
   const stale = {
     status: 412,
     body: { code: 'token_stale', detail: 'expired' },

@@ -34,7 +34,7 @@ t.test('close() does not list the lock of hung work that has already lost it', a
   for (const name of ['lost', 'held']) void client.withLock(name, () => new Promise(() => {}))
   await cluster.advance(100)
   await cluster.loseLock('lost')
-  t.same(await cluster.until(client.close()), { unconfirmed: [{ what: 'lock', name: 'held' }] })
+  t.same(await cluster.until(client.close({ timeoutMs: 1000 })), { unconfirmed: [{ what: 'lock', name: 'held' }] })
 })
 
 t.test('lead backs off while its work keeps failing, and starts over after a long term', async (t) => {
@@ -102,7 +102,7 @@ async function finishDuringOutage(t: Test, cluster: TestCluster) {
   const client = cluster.client({ ttlMs: 6000, timeoutMs: 1000 })
   const lock = await client.acquire('invoices', { once: 'today', waitMs: Infinity })
   const outage = cluster.partition([client])
-  await t.rejects(cluster.until(lock.release()), { code: 'outcome_unknown' })
+  await t.rejects(cluster.until(lock.release({ outcome: 'done' })), { code: 'outcome_unknown' })
   return { client, outage }
 }
 

@@ -173,6 +173,7 @@ t.test('rotating the key, certificate and CA affects neither a held lock nor a w
   t.doesNotThrow(() => held.assertHeld(), 'the thread has renewed with the new files')
   await as('bob').lock('release', 'wanted', { token })
   t.equal((await waiting).token, token + 1)
+  for (const lock of [held, await waiting]) await lock.release()
 })
 
 t.test('a new Authorization in the headers file replaces the connection that the old one has opened', async (t) => {

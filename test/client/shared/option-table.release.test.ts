@@ -11,8 +11,7 @@ import { granted, problem, VirtualEnvironment } from '../../support/client/virtu
 import type { ScriptedResult, SentRequest } from '../../support/client/virtual-environment.ts'
 
 const endpoints = ['http://a:7100']
-const warnings: string[] = []
-t.intercept(process, 'emitWarning', { value: (message: string) => void warnings.push(message) })
+t.intercept(process, 'emitWarning', { value: () => {} })
 
 /** The observations of the current run. */
 let trace: unknown[] = []
@@ -105,9 +104,10 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
   once: (client, options) => client.once('x', 'a run', work, options),
   schedule: (client, options) => {
     const shutdown = new AbortController()
-    const stopDuringRun = ({ signal }: { signal: AbortSignal }): void => {
+    const stopDuringRun = ({ signal }: { signal: AbortSignal }): Promise<void> => {
       shutdown.abort()
-      trace.push('interrupted', signal.aborted)
+      signal.addEventListener('abort', note('interrupted'))
+      return new Promise(() => {})
     }
     client.schedule('x', when, failing, options)
     client.schedule('y', when, stopDuringRun, { signal: shutdown.signal, ...options })
@@ -146,7 +146,8 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
   'session.tryAcquire': async (client, options) => (await client.session()).tryAcquire('x', options),
   'session.acquireAll': async (client, options) => (await client.session()).acquireAll(['x', 'y'], options),
   'session.close': async (client, options) => (await client.session()).close(options),
-  'lock.release': async (client, options) => (await client.acquire('x', { once: 'a run' })).release(options),
+  'lock.release': async (client, options) =>
+    (await client.acquire('x', { once: 'a run' })).release({ outcome: 'done', ...options }),
   'lock.downgrade': async (client, options) => (await client.acquire('x')).downgrade(options),
   'lock.proclaim': async (client, options) => (await client.acquire('x')).proclaim({}, options),
   'group.release': async (client, options) => (await client.acquireAll(['x', 'y'])).release(options),
@@ -198,6 +199,8 @@ class Environment extends VirtualEnvironment {
   }
 }
 
+const isForeign = (error: unknown): boolean => /is not an option of/.test(String(error))
+
 /** Makes the call, reports its leases as late and then lost, and returns everything that was observed. */
 async function observe(call: CallName, options: object, isBusy: boolean): Promise<string> {
   trace = []
@@ -211,7 +214,7 @@ async function observe(call: CallName, options: object, isBusy: boolean): Promis
       environment,
     )
   }
-  make().catch((error: unknown) => trace.push(Object(error).code))
+  make().catch((error: unknown) => trace.push(isForeign(error) ? 'foreign option' : Object(error).code))
   await environment.pass(2000)
   for (const lease of leases.held) {
     lease.late?.({ kind: 'renewal_late', message: '' })
@@ -232,10 +235,13 @@ function observeControl(...args: Parameters<typeof observe>): Promise<string> {
   return control
 }
 
-async function verdictOf(call: CallName, name: string, sample: unknown): Promise<'effect' | 'rejected' | 'ignored'> {
+type Verdict = 'effect' | 'foreign' | 'rejected' | 'ignored'
+
+async function verdictOf(call: CallName, name: string, sample: unknown): Promise<Verdict> {
   const value = call === 'elect' && name === 'onLost' ? note('onLost') : sample
-  // A multi-lock ignores `retryMs`, but would reject its companion.
-  const companion = name === 'retryMs' && rejected[call] === singleLock ? {} : companions[name]
+  if ((await observe(call, { [name]: value }, false)).includes('foreign option')) return 'foreign'
+  const isCompanionForeign = (await observeControl(call, { ...companions[name] }, false)).includes('foreign option')
+  const companion = isCompanionForeign ? {} : companions[name]
   for (const isBusy of [false, true]) {
     const given = await observe(call, { ...companion, [name]: value }, isBusy)
     if (given.includes('invalid_option')) return 'rejected'
@@ -257,25 +263,11 @@ const rejected: Partial<Record<CallName, readonly string[]>> = {
 }
 
 for (const call of Object.keys(calls) as CallName[]) {
-  t.test(`every option of ${call} takes effect, is rejected as a contradiction, or causes one warning`, async (t) => {
+  t.test(`every option of ${call} takes effect, or is rejected as foreign or as a contradiction`, async (t) => {
     const verdicts = new Map<string, string>()
     for (const [name, sample] of Object.entries(samples)) verdicts.set(name, await verdictOf(call, name, sample))
     const having = (wanted: string) => [...verdicts].flatMap(([name, verdict]) => (verdict === wanted ? [name] : []))
-    const warnedOf = warnings.filter((text) => text.startsWith(`${call}() ignores`))
-    t.same(warnedOf.map((text) => /option (\w+)/.exec(text)?.[1] ?? '').sort(), having('ignored').sort())
+    t.same(having('ignored'), [])
     t.same(having('rejected'), rejected[call] ?? [])
   })
 }
-
-t.test('a warning names the calls that have the option', async (t) => {
-  t.ok(
-    warnings.includes(
-      'acquire() ignores the option retry. It is an option of tryAcquire, tryWithLock, session.tryAcquire',
-    ),
-  )
-})
-
-t.test('an unknown option does not prevent a release', async (t) => {
-  t.equal(await verdictOf('lock.release', 'timeout', 5), 'ignored')
-  t.equal(warnings.at(-1), 'lock.release() ignores the option timeout. There is no such option')
-})

@@ -98,7 +98,7 @@ const node: OpenHolder = async (t) => {
   const pool = openPool(t, url)
   // Unlike a client of the test cluster, this one is not told of a loss before its next renewal.
   const client = new LockClient({ endpoints: cluster.endpoints, onTrouble: () => {} })
-  t.teardown(() => client.close())
+  t.teardown(() => client.close({ timeoutMs: 1000 }))
   return holderBehind(relay, async ({ resource, amount }) => {
     const names = resource.split(',')
     const group = await client.acquireAll(names, { ttlMs })

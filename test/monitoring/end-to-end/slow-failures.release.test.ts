@@ -4,6 +4,7 @@ import t from 'tap'
 import type { ClusterNode } from '../../support/processes/process-cluster.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import { Deployment, expectAlerts, instanceOf } from './deployment.ts'
+import { releaseOnAbort } from '../../support/client/release-on-abort.ts'
 
 t.setTimeout(1_800_000)
 
@@ -60,7 +61,8 @@ t.test('a full disk and a full lock table raise alerts', async (t) => {
     )
     const metadata = { padding: 'x'.repeat(4000) }
     const leak = async (): Promise<void> => {
-      for (let count = 0; count < 1000; count++) await client.acquire(`billing/leak/${count}`, { metadata })
+      for (let count = 0; count < 1000; count++)
+        releaseOnAbort(await client.acquire(`billing/leak/${count}`, { metadata }))
     }
     await t.rejects(leak(), { code: 'quota_exceeded' })
   })

@@ -135,6 +135,7 @@ export async function startWorld(t: Test, options: Partial<ClientOptions> = {}):
   }
   t.teardown(async () => {
     meddling = null
+    time.isTearingDown = true
     await Promise.all(clients.map((client) => client.close()))
     time.end()
     await member[Symbol.asyncDispose]()
@@ -167,6 +168,7 @@ export async function startWorld(t: Test, options: Partial<ClientOptions> = {}):
  * so every response takes one millisecond, but it keeps running while an acquire waits in a queue.
  */
 class ClientTime extends VirtualEnvironment {
+  isTearingDown = false
   #requests = 0
   readonly #ticker = setInterval(() => {
     if (this.#requests === 0) this.tick()
@@ -200,6 +202,7 @@ function environment(time: ClientTime, exchange: Environment['exchange'], leases
     ...createSeededRandom(++environmentCount),
     exchange,
     wallClock: () => 0,
+    isTearingDown: () => time.isTearingDown,
     createLeaseManager: (options) => {
       leases.options = options
       leases.clock = time.clock

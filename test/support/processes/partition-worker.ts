@@ -24,7 +24,7 @@ client.partitions('orders', 64, { onError }, async ({ partition, token, signal }
 })
 
 const daily = (after: Date) => new Date(dueAt + (Math.floor((after.getTime() - dueAt) / 86_400_000) + 1) * 86_400_000)
-client.schedule('report', daily, { catchUpMs, onError }, async ({ token, signal }) => {
+client.schedule('report', daily, { catchUpMs, onError, drainMs: 0 }, async ({ token, signal }) => {
   say({ event: 'start', task: 'report', token })
   await Promise.race([finished, once(signal, 'abort')])
   say({ event: 'stop', task: 'report', token })

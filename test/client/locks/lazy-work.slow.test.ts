@@ -1,5 +1,4 @@
-// Tests work that returns a generator or an observable. Each method warns only once in a process, so this file has its
-// own, and the tests that expect no warning come first.
+// Tests work that returns a generator or an observable.
 import t from 'tap'
 import type { Test } from 'tap'
 import { EventEmitter } from 'node:events'
@@ -34,14 +33,18 @@ async function startCluster(t: Test): Promise<TestCluster> {
   return cluster
 }
 
-/** Passes the work to a method, and resolves with the result that the method hands back, if it has one. */
+function rethrow(error: unknown): never {
+  throw error
+}
+
+/** Passes the work to a method, and rejects with the first error that the method reports. */
 type Call = (cluster: TestCluster, name: string, work: () => unknown) => Promise<unknown>
 
 const calls: Readonly<Record<WorkMethod, Call>> = {
   withLock: (cluster, name, work) => cluster.client().withLock(name, work),
   withLocks: (cluster, name, work) => cluster.client().withLocks([name, 'other'], work),
   'session.withLock': async (cluster, name, work) => (await cluster.client().session()).withLock(name, work),
-  lead: (cluster, name, work) => cluster.client().lead(name, work),
+  lead: (cluster, name, work) => cluster.client().lead(name, work, { onError: rethrow }),
   async tryWithLock(cluster, name, work) {
     const outcome = await cluster.client().tryWithLock(name, work)
     return outcome.ran && outcome.result
@@ -51,13 +54,17 @@ const calls: Readonly<Record<WorkMethod, Call>> = {
     return outcome.ran && outcome.result
   },
   async schedule(cluster, name, work) {
-    await using _schedule = cluster.client().schedule(name, '* * * * *', work)
-    await cluster.advance(61_000)
+    const errors: unknown[] = []
+    await using _schedule = cluster.client().schedule(name, '@every 4s', work, { onError: (e) => errors.push(e) })
+    await cluster.advance(5000)
+    errors.forEach(rethrow)
   },
   async partitions(cluster, name, work) {
-    const worker = cluster.client().partitions(name, 1, work)
+    const errors: unknown[] = []
+    const worker = cluster.client().partitions(name, 1, work, { onError: (error) => errors.push(error) })
     await cluster.advance(5000)
     await cluster.until(worker.stop())
+    errors.forEach(rethrow)
   },
 }
 
@@ -92,7 +99,7 @@ const ordinaryResults: Readonly<Record<string, () => unknown>> = {
   getter: () => Object.defineProperty({}, '@@observable', { get: () => touched.push('getter') }),
 }
 
-t.test('ordinary results cause no warning, and the client runs none of their code', async (t) => {
+t.test('ordinary results are accepted, and the client runs none of their code', async (t) => {
   const cluster = await startCluster(t)
   for (const [kind, work] of Object.entries(ordinaryResults)) {
     await calls.withLock(cluster, kind, work)
@@ -113,40 +120,25 @@ for (const [kind, work] of Object.entries(generatorFunctions))
     cluster.setDate('2026-12-24T02:29:50Z')
     client.schedule('report', '30 2 * * *', work, { maxAttempts: 1, onError: (error) => errors.push(error) })
     await cluster.advance(60_000)
-    t.match(errors[0], { code: 'invalid_option', message: /is a generator function.*Pass an async function/ })
-    t.match(await client.runs('report'), [{ state: 'given_up', failures: [{ cause: /generator function/ }] }])
+    t.match(errors[0], { code: 'invalid_option', message: /returned a generator.*inside an async function/ })
+    t.match(await client.runs('report'), [{ state: 'given_up', failures: [{ cause: /returned a generator/ }] }])
     t.same(warnings(), [])
   })
 
-t.test('without onError, a scheduled generator function is reported as a warning', async (t) => {
-  await calls.schedule(await startCluster(t), 'report', pages)
-  t.match(warnings()[0]?.args[0], /the scheduled job report failed: .*is a generator function/)
-})
-
-const lazyResults = [rows, pages, () => new Observable()]
-
-for (const [index, [method, call]] of Object.entries(calls).entries())
-  t.test(`${method} warns of a lazy result once, and otherwise treats it like any other`, async (t) => {
+for (const [method, call] of Object.entries(calls))
+  t.test(`work of ${method} that returns a lazy result fails, and its lock is released`, async (t) => {
     const cluster = await startCluster(t)
-    // The methods begin with different kinds, because only the first causes a warning.
-    const first = index % lazyResults.length
-    for (const [number, create] of [...lazyResults.slice(first), ...lazyResults.slice(0, first)].entries()) {
-      const result = create()
+    const observer = cluster.client()
+    for (const [number, create] of [rows, pages, () => new Observable()].entries()) {
       const name = `export-${number}`
-      const returned = await call(cluster, name, async () => result)
-      t.equal(returned, ['lead', 'schedule', 'partitions'].includes(method) ? undefined : result)
-      if (['once', 'schedule'].includes(method)) t.match(await cluster.client().runs(name), { 0: { state: 'done' } })
-      if ('next' in result) t.match(await result.next(), { done: false }, 'the generator is still unused')
+      const message = new RegExp(
+        `the work of ${method}\\(\\) for ${name}\\S* returned an? (generator|observable), which`,
+      )
+      await t.rejects(
+        call(cluster, name, async () => create()),
+        { code: 'invalid_option', message },
+      )
+      t.same((await observer.inspect(name)).holders, [])
+      if (['once', 'schedule'].includes(method)) t.match((await observer.runs(name)).at(-1), { state: 'failed' })
     }
-    const message = new RegExp(
-      `^the work of ${method}\\(\\) for export-0\\S* returned an? (generator|observable), which`,
-    )
-    t.match(warnings(), [{ args: [message, { type: 'HoldfastWarning', code: 'HOLDFAST_LAZY_RESULT' }] }])
   })
-
-t.test('once completes its run even if the work itself is a generator function', async (t) => {
-  const client = (await startCluster(t)).client()
-  const outcome = await client.once('export', 'first', rows)
-  t.same(outcome.ran && [...outcome.result], ['row'])
-  t.match(await client.runs('export'), [{ state: 'done' }])
-})

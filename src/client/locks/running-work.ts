@@ -1,0 +1,91 @@
+// The application's functions that are running under locks. Closing waits for them, so it must also recognize a call
+// that comes from one of them, which would otherwise wait for itself.
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { TransientSet } from '../../base/transient.ts'
+import { warn } from '../shared/report.ts'
+import { Stopper, whenAborted } from '../shared/stop-signal.ts'
+import type { LockLease } from './held-lease.ts'
+
+type Locks = readonly [LockLease, ...LockLease[]]
+
+/** The work that encloses the current code, from the outermost to the innermost. */
+const enclosing = new AsyncLocalStorage<readonly RunningWork[]>()
+/** The running work of all clients in the process. */
+let runningCount = 0
+
+/** The running work that the current code belongs to, from the outermost to the innermost. */
+export function callingWork(): readonly RunningWork[] {
+  return enclosing.getStore()?.filter((work) => work.isRunning) ?? []
+}
+
+export class RunningWork {
+  readonly locks: Locks
+  readonly #registry: TransientSet<RunningWork>
+  readonly #stopped = new Stopper()
+  #isRunning = true
+  #isGivenUp = false
+
+  /** The work is listed in `registry` until `finish` is called. */
+  constructor(registry: TransientSet<RunningWork>, locks: Locks) {
+    this.locks = locks
+    this.#registry = registry
+    registry.add(this)
+    runningCount++
+  }
+
+  get isRunning(): boolean {
+    return this.#isRunning
+  }
+
+  /** Whether a close has stopped waiting for the work, so that its locks are left to expire. */
+  get isGivenUp(): boolean {
+    return this.#isGivenUp
+  }
+
+  /** The locks that the client still holds for the work. */
+  get heldLocks(): readonly LockLease[] {
+    return this.#isRunning && !this.#isGivenUp ? this.locks.filter((lock) => lock.remainingMs() > 0) : []
+  }
+
+  /** Calls a function as part of this work. So is everything that the function starts. */
+  call<Result>(part: () => Result): Result {
+    return enclosing.run([...callingWork(), this], part)
+  }
+
+  /** Records that the work has returned. */
+  finish(): void {
+    if (!this.#isRunning) return
+    this.#isRunning = false
+    this.#registry.delete(this)
+    this.#stopped.stop()
+    // Before Node.js 24, an enabled storage slows down every promise of the process.
+    if (--runningCount === 0) enclosing.disable()
+  }
+
+  /** Stops renewing the locks without releasing them. Work that still runs at their deadline loses them as usual. */
+  giveUp(): void {
+    if (!this.#isRunning || this.#isGivenUp) return
+    const [held] = this.heldLocks
+    // Few programs read the result of `close`, and `await using` discards it.
+    if (held !== undefined)
+      warn(
+        `lock ${held.name} is left to expire, because its work was still running when close() stopped waiting. ` +
+          'Wait for the work first, or pass a longer timeoutMs to close()',
+      )
+    this.#isGivenUp = true
+    for (const lock of this.locks) lock.letExpire()
+    this.#stopped.stop()
+  }
+
+  /** Resolves when the work has returned or was given up. */
+  whenStopped(): Promise<void> {
+    return whenAborted(this.#stopped)
+  }
+
+  /** Resolves when all locks of the work are lost, which may never happen. */
+  async whenLost(): Promise<void> {
+    const whenLost = (lock: LockLease): Promise<void> =>
+      new Promise((resolve) => lock.whenEnded(({ kind }) => kind === 'lost' && resolve()))
+    await Promise.all(this.locks.map(whenLost))
+  }
+}
