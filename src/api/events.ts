@@ -1,6 +1,6 @@
 // Schemas for the event stream and for the recent events of a lock.
 import { holderEvents, waiterEvents } from '../base/enums.ts'
-import { AppliedIndex, EndedBy, Mode, NameInPath, Permits, ReadQuery, Sequence, SessionId } from './fields.ts'
+import { AppliedIndex, Cursor, EndedBy, Mode, NameInPath, pageFields, Permits, Sequence, SessionId } from './fields.ts'
 import { lockNameLimits } from './formats.ts'
 import { Holder } from './holders.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
@@ -24,10 +24,7 @@ export const EventsQuery = Type.Object(
   },
   closed,
 )
-export const LastEventsQuery = Type.Object(
-  { limit: Type.Optional(formatted('page-limit')), ...ReadQuery.properties },
-  closed,
-)
+export const LastEventsQuery = Type.Object(pageFields, closed)
 
 export const EventStream = Type.String({
   contentMediaType: 'text/event-stream',
@@ -61,5 +58,6 @@ const PastEvent = Type.Object(
 export const LastEvents = Type.Object({
   lock: NameInPath,
   events: Type.Array(PastEvent, { description: 'the events that this node still retains, newest first' }),
+  cursor: Cursor,
   appliedIndex: AppliedIndex,
 })

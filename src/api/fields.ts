@@ -112,7 +112,9 @@ export const LocksQuery = Type.Object(
   },
   closed,
 )
-export const Cursor = orNull(Type.String({ description: 'cursor for the next page; null on the last page' }))
+export const Cursor = orNull(
+  Type.String({ description: 'cursor for the next page, even after a short one; null on the last page' }),
+)
 
 /** In the response to a renewal, this count tells the client when another caller has released one of its locks. */
 export const RequestCount = count('number of locks that the session holds or waits for')

@@ -163,7 +163,9 @@ export const JobView = Type.Object({
 })
 export const JobsView = Type.Object({
   jobs: Type.Array(Type.Object({ ...jobFacts, runCount: count('number of recorded runs'), last: orNull(Run) })),
-  cursor: orNull(Type.String({ description: 'cursor for the next page; null on the last page' })),
+  cursor: orNull(
+    Type.String({ description: 'cursor for the next page, even after a short one; null on the last page' }),
+  ),
   appliedIndex: AppliedIndex,
 })
 

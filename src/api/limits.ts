@@ -29,6 +29,8 @@ export const limits = {
   heartbeatFailuresMax: 100,
   pageDefault: 100,
   pageMax: 1000,
+  /** The approximate size at which a page ends, even if it has fewer rows than its limit. */
+  pageBytesMax: 1024 * 1024,
   bodyBytesMax: 64 * 1024,
   renewalBodyBytesMax: 256 * 1024,
   identitiesBodyBytesMax: 256 * 1024,

@@ -104,6 +104,16 @@ t.test('revoking a lock that is not held warns, and fails only on request', asyn
   t.match(await run('break', 'deplyo', '--must-be-held'), { code: 117, err: /deplyo is not held/ })
 })
 
+t.test('history and ls follow pages that end early', async (t) => {
+  const { cluster, run } = await clusterFor(t)
+  const client = cluster.client()
+  const metadata = { text: 'm'.repeat(4000) }
+  await Promise.all(Array.from({ length: 300 }, (_, index) => client.acquire(`big/${index}`, { metadata })))
+  await Promise.all(Array.from({ length: 300 }, () => client.acquire('crowded', { metadata, mode: 'shared' })))
+  t.equal((await run('ls', 'big/', '--limit', '1000')).out.match(/^big\//gm)?.length, 300)
+  t.equal((await run('history', 'crowded', '--limit', '1000')).out.match(/ granted /g)?.length, 300)
+})
+
 t.test('pause stops new grants and says why, and resume tells what is still paused', async (t) => {
   const { cluster, run } = await clusterFor(t)
   await cluster.client({ owner: 'web-1' }).acquire('deploy/prod')

@@ -113,7 +113,10 @@ export function addHistory(program: Command): void {
       new Option('--limit <count>', 'maximum number of events').default(100).argParser(count({ min: 1, max: 1000 })),
     )
   withCluster(command, async (cluster, name: string, flags: ListFlags) => {
-    const { events } = await readHistory(cluster, name, flags.limit)
+    const { items: events } = await readPages(flags.limit, async (request) => {
+      const page = await readHistory(cluster, name, request)
+      return { items: page.events, cursor: page.cursor ?? null }
+    })
     const rows = events.map(({ agoMs, type, holder, waiter = holder, endedBy = type, reason }) => [
       `${durationText(agoMs)} ago`,
       type,

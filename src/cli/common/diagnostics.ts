@@ -84,7 +84,9 @@ const isPastEvent = shapeOf({
   endedBy: orAbsent(isString),
   reason: orAbsent(isString),
 })
-const isHistoryView = acceptingApiType<Static<typeof api.LastEvents>>()(shapeOf({ events: listOf(isPastEvent) }))
+const isHistoryView = acceptingApiType<Static<typeof api.LastEvents>>()(
+  shapeOf({ events: listOf(isPastEvent), cursor: orAbsent(orNull(isString)) }),
+)
 
 export type GroupStatus = Checked<typeof isGroupView>
 
@@ -108,9 +110,9 @@ export function readDeadlocks(cluster: Cluster, options?: ReadOptions) {
   return cluster.get('/v1/deadlocks', { check: isDeadlocksView, feature: 'deadlocks' }, options)
 }
 
-export function readHistory(cluster: Cluster, lock: string, limit: number) {
+export function readHistory(cluster: Cluster, lock: string, { limit, cursor }: PageRequest) {
   checkLockName(lock)
-  const path = `/v1/locks/${encodeURIComponent(lock)}/events?limit=${limit}`
+  const path = `/v1/locks/${encodeURIComponent(lock)}/events?limit=${limit}${cursor === undefined ? '' : `&cursor=${cursor}`}`
   return cluster.get(path, { check: isHistoryView, feature: 'history' })
 }
 

@@ -6,7 +6,7 @@ import { listenersCutOffAfterMs } from '../../base/timeouts.ts'
 import type { Selection } from '../../lockfsm/views/current-state-events.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { Host, Timer } from '../host/host.ts'
-import type { EventHistory, HistoryPage, PastEvent, Timestamp } from './history.ts'
+import type { EventHistory, HistoryPage, PastEvent, PastEventsPage, Timestamp } from './history.ts'
 import { Pacer } from '../host/pacer.ts'
 import type { Pace } from '../host/pacer.ts'
 import type { Cursor, DropReason, Page } from './page.ts'
@@ -88,8 +88,8 @@ export class EventFeed {
     return this.#deps.history.isValidCursor(cursor)
   }
 
-  lastOf(lock: LockName, limit: number): readonly PastEvent[] {
-    return this.#deps.history.lastOf(lock, limit, this.#timestamp())
+  lastOf(lock: LockName, page: PastEventsPage): readonly PastEvent[] {
+    return this.#deps.history.lastOf(lock, page, this.#timestamp())
   }
 
   /**

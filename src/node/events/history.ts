@@ -21,6 +21,12 @@ export interface HistoryPage {
   readonly next: Cursor
 }
 
+export interface PastEventsPage {
+  /** Only events that are older than this one; null for the latest. */
+  readonly before: Cursor | null
+  readonly limit: number
+}
+
 export interface PastEvent {
   readonly cursor: Cursor
   readonly event: LockEvent
@@ -107,11 +113,11 @@ export class EventHistory {
   }
 
   /** The latest events of a lock, newest first. */
-  lastOf(lock: LockName, limit: number, current: Timestamp): readonly PastEvent[] {
+  lastOf(lock: LockName, { before, limit }: PastEventsPage, current: Timestamp): readonly PastEvent[] {
     const found: PastEvent[] = []
     for (let position = this.#count - 1; position >= 0 && found.length < limit; position--) {
       const slot = this.#at(position)
-      if (slot.lock !== lock) continue
+      if (slot.lock !== lock || (before !== null && !isBefore(slot, before))) continue
       // Either clock may underestimate the age: cluster time stops while no lock is held, and a node may apply an entry
       // late.
       const agoMs = Math.max(current.time - slot.time, current.now - slot.now)

@@ -12,9 +12,10 @@ import { addressedLock } from '../auth/permissions.ts'
 import { whyNotReady } from '../core/node-status.ts'
 import { InvalidRequest, NotReady } from '../core/rejections.ts'
 import { ok } from '../core/responder.ts'
-import { pageLimit } from './inputs.ts'
+import { cursorOf, eventBefore, pageLimit } from './inputs.ts'
 import { operation } from './operation.ts'
 import type { Call } from './operation.ts'
+import { fittingPage } from './pages.ts'
 import { eventId, showEvent } from './views.ts'
 
 /** A listener whose events are all hidden gets a progress notice as often as an idle one. */
@@ -71,11 +72,18 @@ export const readLastEvents = operation({
   isLong: true,
   view: ({ params, query, backend }) => {
     const { feed, cluster } = eventSource(backend.node)
+    const before = eventBefore(query.cursor)
+    const read = (limit: number) => {
+      // One extra event shows whether there is a next page.
+      const found = feed.lastOf(asLockName(params.lock), { before, limit: limit + 1 })
+      return { last: found.slice(0, limit), next: found.length > limit ? found[limit - 1]?.cursor : undefined }
+    }
     return () => {
-      const last = feed.lastOf(asLockName(params.lock), pageLimit(query.limit))
+      const { last, next } = fittingPage(pageLimit(query.limit), { read, rowsOf: (listed) => listed.last })
       return ok({
         lock: params.lock,
         events: last.map(({ cursor, agoMs, event }) => ({ id: eventId(cluster, cursor), agoMs, ...showEvent(event) })),
+        cursor: cursorOf('events', next === undefined ? null : `${next.index}.${next.number}`),
       })
     }
   },

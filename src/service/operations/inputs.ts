@@ -7,6 +7,7 @@ import type { RequestParams, RequestQuery } from '../../api/locks.ts'
 import { asLockName, asRequestId, asSequence, asSessionId } from '../../base/ids.ts'
 import type { LockName, RequestId, Sequence, SessionId } from '../../base/ids.ts'
 import { uniqueId } from '../../base/unique-id.ts'
+import type { Cursor as EventCursor } from '../../node/events/page.ts'
 import { InvalidRequest } from '../core/rejections.ts'
 
 const header = 'Idempotency-Key'
@@ -77,10 +78,10 @@ function checkMetadata(metadata: Readonly<Record<string, unknown>>): void {
   }
 }
 
-type List = 'locks' | 'sessions' | 'runs'
+type List = 'locks' | 'sessions' | 'runs' | 'events'
 
 /** A cursor is opaque to clients, but is validated like any other input. */
-const marks: Readonly<Record<List, string>> = { locks: 'l:', sessions: 's:', runs: 'r:' }
+const marks: Readonly<Record<List, string>> = { locks: 'l:', sessions: 's:', runs: 'r:', events: 'e:' }
 
 export function cursorOf(list: List, after: string | number | null): string | null {
   return after === null ? null : Buffer.from(`${marks[list]}${after}`).toString('base64url')
@@ -100,6 +101,14 @@ export function sequenceAfter(list: 'sessions' | 'runs', cursor: string | undefi
   const sequence = decodeCursor(list, cursor)
   if (!/^[1-9][0-9]{0,15}$/.test(sequence) || !Number.isSafeInteger(Number(sequence))) throw invalidCursor()
   return asSequence(Number(sequence))
+}
+
+/** The position of the event after which a page of older events begins. Throws InvalidRequest. */
+export function eventBefore(cursor: string | undefined): EventCursor | null {
+  if (cursor === undefined) return null
+  const [, index, number] = /^(\d{1,15})\.(\d{1,15})$/.exec(decodeCursor('events', cursor)) ?? []
+  if (index === undefined) throw invalidCursor()
+  return { index: Number(index), number: Number(number) }
 }
 
 function decodeCursor(list: List, cursor: string): string {

@@ -10,6 +10,7 @@ import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
 import { ok } from '../core/responder.ts'
 import { cursorOf, pageLimit, pageOf, sequenceAfter } from './inputs.ts'
 import { operation } from './operation.ts'
+import { fittingPage } from './pages.ts'
 import type { Call } from './operation.ts'
 import { readablePage, showPauseField, showRun } from './views.ts'
 
@@ -24,10 +25,16 @@ export const listJobs = operation({
   view: (call) => {
     const page = pageOf(call.query)
     return (state) => {
-      const { rows, next } = readablePage(call.auth.permissions, page, {
-        rows: (part) => views.listJobs(state, part).jobs,
-        nameOf: ({ job }) => job,
-      })
+      const read = (limit: number) =>
+        readablePage(
+          call.auth.permissions,
+          { ...page, limit },
+          {
+            rows: (part) => views.listJobs(state, part).jobs,
+            nameOf: ({ job }) => job,
+          },
+        )
+      const { rows, next } = fittingPage(page.limit, { read, rowsOf: (listed) => listed.rows })
       const jobs = rows.map(({ last, schedule, ...job }) => ({
         ...job,
         last: last === null ? null : showRun(last, call),
@@ -50,7 +57,10 @@ export const readJob = operation({
   view: (call) => {
     const page = { after: sequenceAfter('runs', call.query.cursor), limit: pageLimit(call.query.limit) }
     return (state) => {
-      const { next, schedule, ...job } = views.viewJob(state, asLockName(call.params.lock), page)
+      const { next, schedule, ...job } = fittingPage(page.limit, {
+        read: (limit) => views.viewJob(state, asLockName(call.params.lock), { ...page, limit }),
+        rowsOf: (listed) => listed.runs,
+      })
       const runs = job.runs.map((run) => showRun(run, call))
       const scheduled = scheduleField(state, { schedule, isPaused: job.pause !== undefined }, call)
       return ok({ ...job, runs, ...scheduled, ...showPauseField(job, call), cursor: cursorOf('runs', next) })

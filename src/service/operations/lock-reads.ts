@@ -10,6 +10,7 @@ import type { PageRequest } from './inputs.ts'
 import { findDeadlocks } from '../../lockfsm/views/deadlocks.ts'
 import { listFolders } from '../../lockfsm/views/folders.ts'
 import { operation } from './operation.ts'
+import { fittingPage } from './pages.ts'
 import {
   endedByFields,
   readablePage,
@@ -75,7 +76,11 @@ export const listLocks = operation({
           nameOf: ({ name }) => name,
         })
       const isGrouped = call.query.folders === 'true' && page.only === undefined
-      const { locks, next, ...groups } = (isGrouped ? listFolders : search.listLocks)(state, page, rangeOf)
+      const list = isGrouped ? listFolders : search.listLocks
+      const { locks, next, ...groups } = fittingPage(page.limit, {
+        read: (limit) => list(state, { ...page, limit }, rangeOf),
+        rowsOf: (listed) => listed.locks,
+      })
       const shown = locks.map((lock) => ({
         ...lock,
         holders: showHolders(lock.holders, call),

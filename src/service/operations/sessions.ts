@@ -14,6 +14,7 @@ import { InvalidRequest } from '../core/rejections.ts'
 import { ok } from '../core/responder.ts'
 import { cursorOf, metadataText, pageLimit, requestIdOf, sequenceAfter } from './inputs.ts'
 import { operation } from './operation.ts'
+import { fittingPage } from './pages.ts'
 import type { Call } from './operation.ts'
 import { nextRenewalMs, withRenewalTime } from './renewal-times.ts'
 import { noSession, notOwner, resultOf } from './results.ts'
@@ -133,7 +134,10 @@ export const listSessions = operation({
       limit: pageLimit(query.limit),
     }
     return (state) => {
-      const { sessions, next } = views.listSessions(state, page)
+      const { sessions, next } = fittingPage(page.limit, {
+        read: (limit) => views.listSessions(state, { ...page, limit }),
+        rowsOf: (listed) => listed.sessions,
+      })
       const shown = sessions.map((session) => ({ ...session, metadata: parseMetadata(session.metadata) }))
       return ok({ sessions: shown, cursor: cursorOf('sessions', next) })
     }

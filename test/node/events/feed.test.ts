@@ -85,7 +85,7 @@ t.test('the history returns events unchanged, and retains fewer large ones', asy
 
   const harness = new FeedHarness()
   for (let count = 0; count < 20; count++) harness.release(harness.hold({ metadata: 'x'.repeat(2 ** 20) }).token)
-  t.equal(harness.feed.lastOf(lockNamed('x'), 100).length, 16)
+  t.equal(harness.feed.lastOf(lockNamed('x'), { before: null, limit: 100 }).length, 16)
 })
 
 t.test('a state that changes while it is sent ends up exact, and has no cursor until it is complete', async (t) => {
