@@ -40,6 +40,7 @@ import { resumeRestore, summaryOf, withPermissions } from './server/restore-file
 import { isTrialRestore, readWithinMemory, runTrialRestore } from './server/restore-memory.ts'
 import { runWhen } from './server/run-when.ts'
 import { notifySystemdWhenReady } from './server/systemd.ts'
+import { unsentBytesMaxFor } from './service/core/unsent-bytes.ts'
 import { auditSink } from './service/auth/audit.ts'
 import type { AuditSink } from './service/auth/audit.ts'
 import { whyNotReady } from './service/core/node-status.ts'
@@ -138,7 +139,8 @@ async function assemble(lifecycle: Lifecycle): Promise<NodeParts> {
   const node = new HoldfastNode(nodeSetup(config, restored), { readsIdentities: accessFile !== null, ...parts })
   if (restored !== null) releaseRunsAfterBootstrap(restored, node)
   const { replicatesIdentities, failsClosed, requiresKeyTtl } = config
-  const settings = { replicatesIdentities, failsClosed, requiresKeyTtl, clientsMax, cron: new CronThread({ log }) }
+  const maxima = { clientsMax, unsentBytesMax: unsentBytesMaxFor(tableBytes(config)) }
+  const settings = { replicatesIdentities, failsClosed, requiresKeyTtl, cron: new CronThread({ log }), ...maxima }
   const service: Service = new Service(node, { ...settings, log, access: accessFile?.access, audit, loop: processLoop })
   service.metrics.addProcess()
   service.metrics.addTlsPorts(tlsPorts)

@@ -84,7 +84,7 @@ export function rejectOtherMethods(
 export function sendError(service: Service, error: unknown, request: FastifyRequest, reply: FastifyReply): void {
   const problem =
     problemOf(error) ?? internalError(service, error, { method: request.method, path: request.routeOptions.url })
-  service.reject(new HttpResponder(service.node, reply), problem)
+  service.reject(new HttpResponder(service, reply), problem)
 }
 
 /** The problem for an error that was thrown while a request was parsed, or null if the error is a bug. */

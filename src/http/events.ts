@@ -4,6 +4,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { EventSink } from '../node/events/feed.ts'
 import { memoize } from '../node/events/memoize.ts'
 import type { PageItem, Page } from '../node/events/page.ts'
+import type { UnsentBytes } from '../service/core/unsent-bytes.ts'
 import { eventId, showEvent } from '../service/operations/views.ts'
 
 /** Server-sent events, or a JSON array for a line of a multiplexed connection. */
@@ -36,8 +37,9 @@ function objectWithId({ cursor, event }: PageItem, cluster: string): string {
 /** Begins every stream: how many milliseconds an `EventSource` waits before it reconnects. */
 const retryField = 'retry: 1000\n\n'
 
-export function openEventStream(reply: FastifyReply, cluster: string): EventSink {
+export function openEventStream(reply: FastifyReply, cluster: string, unsent: UnsentBytes): EventSink {
   const { raw } = reply
+  const countUnsent = raw.socket === null ? null : unsent.follow(raw.socket)
   reply.hijack()
   for (const [name, value] of Object.entries(reply.getHeaders())) if (value !== undefined) raw.setHeader(name, value)
   // Without the second header, nginx would hold events back until its buffer is full.
@@ -53,6 +55,7 @@ export function openEventStream(reply: FastifyReply, cluster: string): EventSink
       raw.socket?.cork()
       raw.write(encodePage(page, 'eventStream', cluster))
       raw.socket?.uncork()
+      countUnsent?.()
     },
     end: () => void raw.end(),
   }

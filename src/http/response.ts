@@ -1,5 +1,5 @@
 // Sends the result of a call as an HTTP response, and adds the headers that all responses have.
-import { Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import type { FastifyReply } from 'fastify'
 import { errorRows } from '../api/errors.ts'
 import { problemBody } from '../api/problem.ts'
@@ -9,7 +9,9 @@ import type { ServedNode } from '../node/node-interface.ts'
 import { appliedIndex, leaderUrl, memberUrls } from '../service/core/node-status.ts'
 import { RawBody } from '../service/core/responder.ts'
 import type { Responder, Result } from '../service/core/responder.ts'
+import type { Service } from '../service/service.ts'
 import { isEventSource, openEventStream, sendDropped } from './events.ts'
+import { closeIfUnread } from './large-bodies.ts'
 import { muxProtocol, statusCodes } from './routes.ts'
 
 declare module 'fastify' {
@@ -30,15 +32,13 @@ interface OpenCall {
 const openCalls = new WeakMap<Socket, OpenCall>()
 
 export class HttpResponder implements Responder {
-  readonly #node: ServedNode
+  readonly #service: Pick<Service, 'node' | 'unsent'>
   readonly #reply: FastifyReply
-  readonly #isLong: boolean
   #open: OpenCall | null = null
 
-  constructor(node: ServedNode, reply: FastifyReply, isLong = false) {
-    this.#node = node
+  constructor(service: Pick<Service, 'node' | 'unsent'>, reply: FastifyReply) {
+    this.#service = service
     this.#reply = reply
-    this.#isLong = isLong
   }
 
   get isOpen(): boolean {
@@ -65,7 +65,6 @@ export class HttpResponder implements Responder {
     if ('problem' in result) return sendProblem(reply, result.problem)
     const { status, body } = result
     if (body instanceof RawBody) return sendRaw(reply, body)
-    if (this.#isLong) closeIfUnread(reply)
     if (Buffer.isBuffer(body)) reply.type('application/json; charset=utf-8')
     reply.code(statusCodes[status]).send(body)
   }
@@ -75,9 +74,9 @@ export class HttpResponder implements Responder {
   }
 
   openStream(cluster: string): EventSink {
-    addCommonHeaders(this.#node, this.#reply)
+    addCommonHeaders(this.#service.node, this.#reply)
     closeIfUnread(this.#reply)
-    return openEventStream(this.#reply, cluster)
+    return openEventStream(this.#reply, cluster, this.#service.unsent)
   }
 
   #begin(): FastifyReply {
@@ -112,24 +111,6 @@ function sendRaw(reply: FastifyReply, { type, content, fileName }: RawBody): voi
     reply.header('content-disposition', `attachment; filename="${fileName}"`)
   }
   reply.type(type).send(content)
-}
-
-/** When this timeout fires, Node.js checks whether any bytes were sent meanwhile, and if so waits once more. */
-const unreadTimeoutMs = 60_000
-
-/**
- * Closes the connection if its client reads nothing for two minutes. A large response stays in memory until it is read,
- * so a few hundred stopped clients whose kernels keep the connections open could exhaust the node's memory.
- */
-function closeIfUnread({ raw }: FastifyReply): void {
-  const { socket } = raw
-  // A node and a client in one process are connected by pipes.
-  if (!(socket instanceof Socket)) return
-  // Every byte sent restarts the timeout. There is no listener for it, so Node.js closes the connection.
-  socket.setTimeout(unreadTimeoutMs)
-  // The next call on this connection may wait longer. This listener must run first, because Node.js then sets its own
-  // timeout for idle connections.
-  raw.prependOnceListener('finish', () => socket.setTimeout(0))
 }
 
 /**

@@ -17,6 +17,7 @@ import { startInSlices } from './connections/slices.ts'
 import { addConsoleRoutes } from './console.ts'
 import { addErrorHandlers, rejectConnection, rejectOtherMethods, sendError } from './errors.ts'
 import { Hosts, rejectForeignHosts } from './hosts.ts'
+import { budgetedPayload } from './large-bodies.ts'
 import { acceptUpgrades } from './mux/upgrade.ts'
 import { addOpenApi } from './openapi/document.ts'
 import { addPageRoutes } from './openapi/page.ts'
@@ -78,21 +79,20 @@ export async function buildServer(service: Service, options: ServerOptions): Pro
   return app
 }
 
-/** Adds the error format and the headers that all responses share. */
+/** Adds the error format, the headers and the memory budget that all responses share. */
 function addResponseConventions(app: App, service: Service): App {
   app.addSchema(Problem)
   addErrorHandlers(app, service)
   app.decorateReply('logIndex', null)
-  app.addHook('onSend', (_request, reply, _payload, done) => {
+  app.addHook('onSend', (_request, reply, payload, done) => {
     addCommonHeaders(service.node, reply)
-    done()
+    done(null, budgetedPayload(service.unsent, reply, payload))
   })
   return app
 }
 
 function addRoute(app: App, service: Service, connections: ConnectionLimit, route: Route): void {
   const { method, path, operation, tag, bodyBytesMax = limits.bodyBytesMax, noHead = false } = route
-  const isLong = 'isLong' in operation
   const { isUrgent, servesHolder } = treatmentOf(operation)
   // A connection beyond its identity's quota still serves one renewal, release or public operation.
   const isAlwaysServed = operation.requires === null || servesHolder
@@ -112,7 +112,7 @@ function addRoute(app: App, service: Service, connections: ConnectionLimit, rout
     }),
     handler: (request, reply) => {
       const input = inputOf(request, request.url, request.headers)
-      const responder = new HttpResponder(service.node, reply, isLong)
+      const responder = new HttpResponder(service, reply)
       identify(service, request.raw, (caller) => {
         const overQuota = connections.assign(request.raw.socket, caller)
         if (overQuota !== null) reply.header('connection', 'close')

@@ -87,6 +87,8 @@ export interface ConnectionDeps {
   readonly watch: PortWatch
   readonly slice: TimeSlice
   readonly window: WriteWindow
+  /** Called after each write, so that the node's budget counts the replies that the client has not read. */
+  readonly countUnsent: () => void
   readonly createHandler: (connection: Connection) => Handler
   /** Called once, when the socket is closed and no command remains. */
   readonly finished: () => void
@@ -316,6 +318,7 @@ export class Connection {
     this.#outputBytes -= text.length
     if (!this.#socket.writable) return
     this.#socket.write(text, 'latin1')
+    this.#deps.countUnsent()
     this.#repliedAt = this.#deps.watch.clock.now()
     this.#deps.window.replied()
   }

@@ -216,6 +216,7 @@ export class RedisServer {
       watch: this.#watch,
       slice: this.#service.slice,
       window,
+      countUnsent: this.#service.unsent.follow(socket),
       createHandler,
       finished,
     })

@@ -31,6 +31,7 @@ import { ok, RawBody } from './core/responder.ts'
 import type { Input, Responder, Result } from './core/responder.ts'
 import { timelessLoop, TimeSlice } from './core/time-slice.ts'
 import type { EventLoop } from './core/time-slice.ts'
+import { UnsentBytes } from './core/unsent-bytes.ts'
 import { validate } from './core/validation.ts'
 import { KeyQueues } from './redis-key-queues.ts'
 import { KeyTransaction } from './redis-key-transaction.ts'
@@ -77,6 +78,8 @@ export interface ServiceOptions {
   readonly audit?: AuditSink
   /** The maximum number of client connections of all transports. Default: no limit. */
   readonly clientsMax?: number | null
+  /** The budget for the unsent bytes of all responses. Default: no limit. */
+  readonly unsentBytesMax?: number
   /** Default: the timers of the process. */
   readonly after?: After
   /** Default: calls take no time, so all of them start at once. */
@@ -102,6 +105,8 @@ export class Service implements Backend {
   readonly connections: Connections
   readonly limits: LimitMonitor
   readonly reads: Reads
+  /** A transport reports the bytes that its clients have not read yet. */
+  readonly unsent: UnsentBytes
   /** A transport asks it before it starts a call. */
   readonly slice: TimeSlice
   readonly after: After
@@ -137,6 +142,8 @@ export class Service implements Backend {
     this.metrics.addOverloadWaits(node, this.slice.waits)
     this.limits = new LimitMonitor(() => this.#limitSources(), log)
     this.limits.addMetrics(this.metrics)
+    this.unsent = new UnsentBytes(options.unsentBytesMax ?? Infinity, log)
+    this.unsent.addMetrics(this.metrics)
     this.metrics.gauge('reads_open', 'Linearizable reads in progress.', () => this.reads.pools.reads.total)
     this.metrics.counter(
       'access_refusals_total',
@@ -301,7 +308,7 @@ export class Service implements Backend {
   #read(operation: ReadOperation, call: Call, responder: Responder, restart: () => void): void {
     const { metric, isLong = false } = operation
     const stale = Object(call.query).consistency === 'stale'
-    const view = operation.view(call, responder)
+    const view = postponable(operation.view(call, responder), responder, restart)
     // A long read waits in a queue, and a stale one may have been authorized by a node that lags behind the log.
     const mayBeOutdated = stale && isLong && !this.reads.isPastBarrier
     this.reads.begin(responder, {
@@ -364,6 +371,14 @@ export class Service implements Backend {
       `${feature} needs cluster version ${needed}, and this cluster has ${version}: ${advice}`,
     )
   }
+}
+
+/**
+ * A read on a shared connection waits until its client has taken the earlier responses. Otherwise a hundred large ones
+ * would be built at once, and delay the renewals behind them. It then starts again, because its permission may have ended.
+ */
+function postponable(view: View, responder: Responder, restart: () => void): View {
+  return (state) => (responder.postpone?.(restart) === true ? 'restarted' : view(state))
 }
 
 /** An action is also audited if the client disconnects, because it may take effect anyway. */

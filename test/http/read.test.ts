@@ -75,8 +75,8 @@ t.test(
     await once(client, 'data')
 
     client.pause()
-    client.write('GET /v1/locks?limit=1000 HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(3))
-    await eventually(() => (served.writableLength > 1_000_000 ? true : null))
+    client.write('GET /v1/locks?limit=1000 HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(30))
+    await eventually(() => (served.writableLength > 0 ? true : null))
     t.equal(served.timeout, 60_000)
     served.emit('timeout')
     t.ok(served.destroyed)

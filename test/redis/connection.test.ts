@@ -13,6 +13,7 @@ import { PortWatch } from '../../src/redis/port-watch.ts'
 import { redisLimits } from '../../src/redis/protocol/limits.ts'
 import { WriteWindow } from '../../src/redis/write-window.ts'
 import { processLoop, timelessLoop, TimeSlice } from '../../src/service/core/time-slice.ts'
+import { UnsentBytes } from '../../src/service/core/unsent-bytes.ts'
 import { openRaw } from './in-process.ts'
 import { frame } from './resp.ts'
 
@@ -36,7 +37,15 @@ async function connect(t: Test, onStart: (done: Done) => void = () => {}, slice 
   const watch = new PortWatch({ ...processClock, now: () => 0 }, { replica: null }, () => {})
   watch.stop()
   const window = new WriteWindow(watch, watch.accept())
-  void new Connection(socket, { watch, slice, window, createHandler, finished: () => {} })
+  const unsent = new UnsentBytes(Infinity, { warn: () => {} })
+  void new Connection(socket, {
+    watch,
+    slice,
+    window,
+    countUnsent: unsent.follow(socket),
+    createHandler,
+    finished: () => {},
+  })
   const finish = async (label: string, then?: 'close') => {
     running.get(label)?.(then === undefined ? [label] : [], then)
     running.delete(label)
@@ -48,7 +57,7 @@ async function connect(t: Test, onStart: (done: Done) => void = () => {}, slice 
     client.write(input)
     await until(() => socket.bytesRead === total)
   }
-  return { client, socket, send, finish, running: () => [...running.keys()] }
+  return { client, socket, unsent, send, finish, running: () => [...running.keys()] }
 }
 
 async function until(condition: () => boolean): Promise<void> {
@@ -115,6 +124,16 @@ t.test('a client that never reads is disconnected', async (t) => {
   client.write('get\r\n'.repeat(10_000))
   await once(socket, 'close')
   t.ok(unsentMax <= redisLimits.outputBytes)
+})
+
+t.test('replies that a client has not read count toward the budget of the node until they are sent', async (t) => {
+  const { client, socket, unsent, send } = await connect(t, (done) => done(['x'.repeat(100_000)]))
+  client.socket.pause()
+  while (socket.writableLength === 0) await send('get\r\n')
+  t.equal(unsent.total, socket.writableLength)
+  client.socket.resume()
+  await once(socket, 'drain')
+  t.equal(unsent.total, 0)
 })
 
 t.test('a half-sent command times out, even if its bytes keep trickling in', async (t) => {

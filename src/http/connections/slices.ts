@@ -16,12 +16,12 @@ declare module 'fastify' {
 
 /** Must be called before any route is added. */
 export function startInSlices(app: FastifyInstance, service: Service): void {
-  const { slice, node } = service
+  const { slice } = service
   const wait = (request: FastifyRequest, reply: FastifyReply, done: () => void): void => {
     const { isUrgent = false, isRelease = false } = request.routeOptions.config
     slice.wait(isUrgent, (isOverdue) => {
       const isConnected = request.raw.socket.writable
-      if (isConnected && isOverdue) service.reject(new HttpResponder(node, reply), waitedTooLong)
+      if (isConnected && isOverdue) service.reject(new HttpResponder(service, reply), waitedTooLong)
       else if (isConnected || isRelease) done()
     })
   }

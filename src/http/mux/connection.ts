@@ -36,8 +36,10 @@ const activeMax = 1000
 const activeBytesMax = 1024 * 1024
 /** A read is charged extra bytes, because a thousand large responses would block the node for a second. */
 const readBytes = 8 * 1024
-/** With this much output pending, the connection yields to the event loop before it starts more calls. */
+/** After this much output, the connection yields to the event loop. While this much is unsent, its reads wait. */
 const outMax = 256 * 1024
+/** A longer response is written at once, so that the node's budget counts it before the next one is built. */
+const longLine = 16 * 1024
 /** The part of a line outside its body, which includes a path with a lock name. */
 const envelopeBytes = 16 * 1024
 const lineBytesMax = limits.renewalBodyBytesMax + envelopeBytes
@@ -71,12 +73,15 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   readonly #caller: Caller
   readonly #reader = new LineReader(lineBytesMax)
   readonly #open = new TransientMap<number, MuxResponder>()
-  /** Listeners whose next events wait for the socket to drain. */
+  readonly #countUnsent: () => void
+  /** The listeners and the postponed reads that wait for the socket to drain. */
   readonly #stalled = new Map<MuxResponder, () => void>()
   #unread: readonly string[] = []
   #active = 0
   #activeBytes = 0
   #out = ''
+  /** The length of all responses so far. */
+  #produced = 0
   /** What the client was last told of the cluster, its leader and its members. */
   #announced: Readonly<Record<'cluster' | 'leader' | 'members', string | null>> | null = null
   #isEnding = false
@@ -94,6 +99,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     this.#socket = socket
     this.#caller = caller
     this.#headers = headers
+    this.#countUnsent = service.unsent.follow(socket)
   }
 
   /** `first` holds the bytes that arrived together with the upgrade request. */
@@ -132,6 +138,8 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     this.#forget(responder)
     if (this.#out === '') process.nextTick(() => this.#write())
     this.#out += line
+    this.#produced += line.length
+    if (line.length > longLine) this.#write()
   }
 
   queued(responder: MuxResponder): void {
@@ -143,12 +151,17 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     return this.#socket.writableNeedDrain && this.#socket.writableLength > 0
   }
 
+  get isBackedUp(): boolean {
+    return this.#socket.writableLength >= outMax
+  }
+
   sendEvents({ call }: MuxResponder, events: Uint8Array): void {
     if (!this.isOpen) return
     const socket = this.#socket
     socket.cork()
     for (const part of [`{"id":${call.id},"events":`, events, '}\n']) socket.write(part)
     socket.uncork()
+    this.#countUnsent()
   }
 
   whenDrained(responder: MuxResponder, drained: () => void): void {
@@ -225,8 +238,9 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   /** Starts calls until the connection reaches one of its limits. */
   #work(): void {
     const lines = this.#unread
+    const producedMax = this.#produced + outMax
     let next = 0
-    while (next < lines.length && this.#hasCapacity && this.#out.length < outMax && !this.#isEnding)
+    while (next < lines.length && this.#hasCapacity && this.#produced < producedMax && !this.#isEnding)
       if (this.#take(lines[next] ?? '')) next++
     this.#unread = next === lines.length ? [] : lines.slice(next)
     if (next > 0) this.#cancelAhead()
@@ -310,8 +324,8 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
 
   #forget(responder: MuxResponder): void {
     this.#open.delete(responder.call.id)
-    if (responder.isQueued) this.#stalled.delete(responder)
-    else this.#deactivate(responder)
+    this.#stalled.delete(responder)
+    if (!responder.isQueued) this.#deactivate(responder)
   }
 
   #deactivate({ call }: MuxResponder): void {
@@ -330,7 +344,9 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     const out = this.#announcement() + this.#out
     this.#out = ''
     if (out === '' || !this.isOpen) return
-    if (this.#socket.write(out)) return
+    // A buffer is outside the heap, which the lock table needs.
+    if (this.#socket.write(out.length > longLine ? Buffer.from(out) : out)) return
+    this.#countUnsent()
     this.#socket.pause()
     if (this.#socket instanceof Socket) this.#socket.setTimeout(idleMs)
   }
@@ -348,9 +364,11 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
 
   #onDrained(): void {
     if (this.#socket instanceof Socket) this.#socket.setTimeout(0)
-    this.#resume()
-    for (const drained of this.#stalled.values()) drained()
+    // A read can be postponed again, and must then wait for the next drain.
+    const stalled = [...this.#stalled.values()]
     this.#stalled.clear()
+    for (const drained of stalled) drained()
+    this.#resume()
   }
 
   #closeWithError(why: string): void {

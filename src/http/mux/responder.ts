@@ -14,6 +14,8 @@ export interface ResponseChannel {
   readonly isOpen: boolean
   /** Whether earlier lines are still waiting to be sent. */
   readonly isFull: boolean
+  /** Whether so much is waiting that no read should add to it. */
+  readonly isBackedUp: boolean
   readonly appliedIndex: number
   responded(responder: MuxResponder, line: string): void
   queued(responder: MuxResponder): void
@@ -51,6 +53,12 @@ export class MuxResponder implements Responder {
 
   get isMultiplexed(): boolean {
     return true
+  }
+
+  postpone(retry: () => void): boolean {
+    const { isBackedUp } = this.#channel
+    if (isBackedUp) this.#channel.whenDrained(this, retry)
+    return isBackedUp
   }
 
   whenGone(gone: () => void): void {

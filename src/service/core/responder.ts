@@ -53,6 +53,11 @@ export interface Responder {
   readonly hasFailed: boolean
   /** Whether the call shares its connection with other calls. Default: false. */
   readonly isMultiplexed?: boolean
+  /**
+   * Only where calls share a connection. If many bytes of earlier responses are unsent, returns true, and calls `retry`
+   * once they have been sent.
+   */
+  postpone?(retry: () => void): boolean
   /** Calls `gone` if the client disconnects or cancels before the response has begun, or while a stream is open. */
   whenGone(gone: () => void): void
   /** Reports that the request is now in a lock's queue, where it may wait for a long time. */

@@ -180,7 +180,7 @@ t.test('the recent events of a lock are listed newest first', async (t) => {
     { type: 'released' },
   ])
   t.match(events, { length: 3 })
-  t.same((await get(app, '/v1/locks/never/events')).body, { lock: 'never', events: [] })
+  t.same((await get(app, '/v1/locks/never/events')).body, { lock: 'never', events: [], cursor: null })
 })
 
 t.test('a node that stops ends its streams with a cursor, and does not wait for its listeners', async (t) => {
