@@ -81,6 +81,12 @@ export const Holder = Type.Object(
 )
 export const Holders = Type.Array(Holder, { description: 'the first holders, in token order' })
 export const HolderCount = Type.Optional(count('number of holders that share the lock; absent if it is not shared'))
+export const UnclaimedCount = Type.Optional(
+  count(
+    'number of grants, among the first 100, that no response has told their callers of. They block the lock for at ' +
+      'most 30 s, and are not listed as holders. Absent if there are none',
+  ),
+)
 export const QueueLength = count('number of waiting requests')
 export const Position = Type.Integer({ minimum: 1, description: 'queue position; 1 is next' })
 export const MultiLockCount = Type.Optional(

@@ -36,6 +36,7 @@ import {
   MultiLockCount,
   MultiLockWaiters,
   share,
+  UnclaimedCount,
   WaitedMs,
   WaitEndsInMs,
   Waiter,
@@ -239,7 +240,8 @@ export const QueuePosition = Type.Object(
   },
   {
     description:
-      'still waiting; the request keeps its queue position. Send the same call again, within 10 s if it has no session',
+      'still waiting; the request keeps its queue position. Without a session, send the same call again within 10 s. A ' +
+      'session gets the lock in its turn, and keeps it without another call',
   },
 )
 export const RenewGrantResponse = Type.Object({
@@ -296,6 +298,7 @@ export const LockView = Type.Object({
   lock: Type.String(),
   holders: Holders,
   holderCount: HolderCount,
+  unclaimedCount: UnclaimedCount,
   queueLength: QueueLength,
   queue: Type.Array(Waiter, { description: 'the first 100 waiters' }),
   severalCount: MultiLockCount,
@@ -315,6 +318,7 @@ export const LocksView = Type.Object({
       lock: Type.String(),
       holders: Holders,
       holderCount: HolderCount,
+      unclaimedCount: UnclaimedCount,
       queueLength: QueueLength,
       severalCount: MultiLockCount,
       waitedMs: Type.Optional(count('the longest current wait; absent if there are no waiters')),
@@ -326,7 +330,11 @@ export const LocksView = Type.Object({
 })
 export const RequestView = Type.Object({
   lock: NameInPath,
-  state: oneOf(['waiting', 'granted', 'ended']),
+  state: oneOf(['waiting', 'granted', 'unclaimed', 'ended'], {
+    description:
+      '`unclaimed`: the lock is reserved for the request, but no call was waiting for it. Retry the acquire to get the ' +
+      'grant before it is reclaimed',
+  }),
   session: Type.Optional(orNull(SessionId)),
   sequence: Type.Optional(Sequence),
   position: Type.Optional(Position),

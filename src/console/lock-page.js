@@ -52,6 +52,10 @@ export function LockPage({ query, caller }) {
 function HolderCard({ lock, onAction }) {
   const [holder] = lock.holders
   const quarantine = lock.withheldBy === 'quarantine' ? ' It is in quarantine after a recovery.' : ''
+  if (holder === undefined && lock.unclaimedCount !== undefined)
+    return html`<${Card}
+      >${empty('This lock is reserved for up to 30 s for a caller that has not claimed its grant.')}<//
+    >`
   if (holder === undefined) return html`<${Card}>${empty(`This lock is not held.${quarantine}`)}<//>`
   if (holder.mode === 'shared' || holder.mode === 'permits')
     return html`<${SharedHolders} lock=${lock} onAction=${onAction} />`

@@ -56,7 +56,7 @@ t.test('H12 an attempt that is lost with its node leaves its request, and never 
   table.release(token)
   t.same(
     table.results(cut).map(({ kind }) => kind),
-    ['queued', 'stillWaiting'],
+    ['queued', 'detached'],
   )
   t.same(
     table.results(cutToo).map(({ kind }) => kind),
@@ -97,8 +97,9 @@ t.test('H14 a grant whose client gives up just as it is granted is released in e
   table.acquire({ session, lock: 'b', requestId: 'deleted' })
   t.match(table.cancel('deleted', { lock: 'b', session }), { state: 'released' })
   const polled = table.hold({ lock: 'c', ttlMs: day })
-  table.acquire({ session, lock: 'c', requestId: 'polled', waitMs: day, pollMs: 1_000 })
+  const poll = table.acquire({ session, lock: 'c', requestId: 'polled', waitMs: day, pollMs: 1_000 })
   table.at(1_000)
+  table.withdraw(poll, 'polled', { session })
   table.release(polled.token, { lock: 'c' })
   table.at(31_000)
   t.same([table.holder('a'), table.holder('b'), table.holder('c')], [null, null, null])

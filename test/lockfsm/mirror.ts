@@ -3,7 +3,7 @@
 import { eventOf } from '../../src/lockfsm/rules/events.ts'
 import { holdersIn } from '../../src/lockfsm/rules/holders.ts'
 import type { LockEvent } from '../../src/lockfsm/state/event.ts'
-import type { LockState } from '../../src/lockfsm/state/state.ts'
+import type { LockState, Request } from '../../src/lockfsm/state/state.ts'
 import type { Notice } from '../../src/node/events/page.ts'
 
 type Phase = 'absent' | 'waits' | 'holds'
@@ -33,10 +33,11 @@ export class Mirror {
   /** Starts from the current state of the table. */
   static of(state: LockState, prefix = ''): Mirror {
     const mirror = new Mirror()
+    const isShown = ({ reclaimAt }: Request) => reclaimAt === null || state.version < 11
     for (const lock of state.locks.values()) {
       if (!lock.name.startsWith(prefix)) continue
       for (const { sequence } of lock.queue) mirror.#requests.set(`${lock.name} ${sequence}`, 'waits')
-      for (const { sequence, token, options, metadata } of holdersIn(lock))
+      for (const { sequence, token, options, metadata } of holdersIn(lock).filter(isShown))
         mirror.#requests.set(
           `${lock.name} ${sequence}`,
           holding({ token, fence: options.fence, metadata, revoked: options.revocation !== null }),

@@ -4,7 +4,7 @@ import type { Outcome, Result } from '../../src/lockfsm/state/outcome.ts'
 import { nameOf } from './model-records.ts'
 import type { ExpectedResult } from './model-records.ts'
 import { holdersIn } from '../../src/lockfsm/rules/holders.ts'
-import { grantedAttemptsOf } from '../../src/lockfsm/state/state.ts'
+import { answeredAttemptsOf } from '../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
 import type { Model } from './model.ts'
 
@@ -30,7 +30,7 @@ export function compareLeases(state: LockState, model: Model): void {
   if (records.length !== expected.size) throw new Error(`model: ${records.length} leases instead of ${expected.size}`)
   for (const record of records) {
     const id = record.kind === 'session' ? record.id : (record.token ?? 0)
-    const { length } = record.kind === 'session' ? record.attempts : grantedAttemptsOf(record)
+    const { length } = record.kind === 'session' ? record.attempts : answeredAttemptsOf(record)
     const session = record.kind === 'session' ? null : record.session
     const endsAt = Math.min(record.deadline ?? Infinity, session?.deadline ?? Infinity, record.reclaimAt ?? Infinity)
     const attempts = record.claimed ? Infinity : length

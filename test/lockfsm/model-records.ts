@@ -36,6 +36,8 @@ export interface ModelRequest {
   readonly askedTtlMs: number | null
   sequence: number
   attempts: ModelAttempt[]
+  /** While it waits: the attempts that were answered with its queue position, and will keep its grant. */
+  positionsReported: ModelAttempt[]
   emptySince: number
   isUsed: boolean
   token: number | null

@@ -61,9 +61,19 @@ export class QueueModel extends SessionModel {
   protected leave(isLeaving: (name: string, until: number) => boolean, keptMs = 2_000): void {
     for (const wait of this.requests.filter(({ token }) => token === null)) {
       const leaving = wait.attempts.filter(({ name, until }) => isLeaving(name, until))
-      for (const { name } of leaving) this.tell(name, this.leftOf(wait, keptMs > 2_000))
+      const isPollOver = keptMs > 2_000
+      for (const attempt of leaving) {
+        if (isPollOver) this.reportPosition(wait, attempt)
+        this.tell(attempt.name, this.leftOf(wait, isPollOver))
+      }
       if (leaving.length > 0) this.keep(wait, (attempt) => !leaving.includes(attempt), keptMs)
     }
+  }
+
+  protected reportPosition(wait: ModelRequest, attempt: ModelAttempt): void {
+    if (wait.session === null || this.version < 11) return
+    if (wait.positionsReported.length < 8) wait.positionsReported.push(attempt)
+    else wait.isUsed = true
   }
 
   protected keep(request: ModelRequest, isKept: (attempt: ModelAttempt) => boolean, keptMs = 2_000): void {
@@ -86,8 +96,9 @@ export class QueueModel extends SessionModel {
           (each) => each.token === null && locksOf(each).includes(lock) && this.canHold(each),
         )
         if (next === undefined) break
+        const waiting = next.attempts
         this.holdAll(next)
-        for (const { name, at } of next.attempts) this.tell(name, this.granted(next, at))
+        for (const { name, at } of waiting) this.tell(name, this.granted(next, at))
       }
     }
     this.touched = []
@@ -143,6 +154,9 @@ export class QueueModel extends SessionModel {
       if (other === undefined) this.nextToken++
     }
     request.heldSince = this.time
+    request.attempts = [...request.positionsReported, ...request.attempts]
+    request.positionsReported = []
+    if (request.attempts.length > 8) request.isUsed = true
     this.runs.begin(request)
     if (request.options.maxHoldMs > 0) request.lastUntil = this.time + request.options.maxHoldMs
     request.until = Math.min(this.time + request.ttlMs, request.lastUntil)
@@ -174,7 +188,8 @@ export class QueueModel extends SessionModel {
       fence,
       options: { ...options, minHoldMs: 0, maxHoldMs: 0, lockDelayMs: 0, once: null, others: null },
     }
-    this.requests.push({ ...request, ...held, ...how, attempts: [], emptySince: this.time, isUsed: true, keptMs: 0 })
+    const calls = { attempts: [], positionsReported: [], emptySince: this.time, isUsed: true, keptMs: 0 }
+    this.requests.push({ ...request, ...held, ...how, ...calls })
   }
 
   protected rejectAll(wait: ModelRequest, rejection: ExpectedResult): void {
@@ -198,7 +213,7 @@ export class QueueModel extends SessionModel {
   }
 
   protected leftOf({ id, session, sequence }: ModelRequest, mayComeAgain: boolean): ExpectedResult {
-    if (session === null && !mayComeAgain) return { kind: 'detached', requestId: id }
+    if ((session === null || this.version >= 11) && !mayComeAgain) return { kind: 'detached', requestId: id }
     return { kind: 'stillWaiting', session: session?.id ?? null, sequence }
   }
 

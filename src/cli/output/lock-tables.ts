@@ -161,6 +161,8 @@ export function lockLines(now: LockStatus): readonly string[] {
   const lines = [...tableLines([...lockHeader, 'STATE'], [[...lockRow(now), state]]), ...holderLines(now)]
   const metadata = holders[0]?.metadata ?? null
   if (now.pause !== undefined) lines.push('', printable(`${now.pause.scope} is ${describePause(now.pause)}`))
+  else if (holders.length === 0 && now.unclaimedCount !== undefined)
+    lines.push('', 'reserved for up to 30 s for a caller that has not claimed its grant')
   else if (holders.length === 0)
     lines.push('', now.withheldBy === undefined ? 'free' : `free, but ${withheldText(now)}`)
   if (metadata !== null) lines.push('', ...tableLines(['METADATA'], [[JSON.stringify(metadata)]]))

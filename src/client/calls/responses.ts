@@ -175,6 +175,7 @@ const lockFields = {
   lock: isString,
   holders: areHolders,
   holderCount: orAbsent(isCount),
+  unclaimedCount: orAbsent(isCount),
   queueLength: isCount,
   severalCount: orAbsent(isCount),
   withheldBy,

@@ -102,6 +102,11 @@ export interface LockSummary<Metadata = UntypedMetadata> {
    * The number of holders that share the lock; absent if it is not shared. `holders` may list only the first of them.
    */
   readonly holderCount?: number | undefined
+  /**
+   * The number of grants that block the lock although their callers have not received them; absent if there are none.
+   * `holders` omits them, and they end within 30 seconds.
+   */
+  readonly unclaimedCount?: number | undefined
   /** The total number of waiters in the queue. */
   readonly queueLength: number
   /** The number of multi-lock requests that are waiting for this lock; absent if there are none. */

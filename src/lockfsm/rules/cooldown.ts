@@ -11,7 +11,7 @@ import type { ClusterTime } from '../../base/ids.ts'
 import type { GrantEndReason } from '../../base/enums.ts'
 import { trackCreation } from '../state/changes.ts'
 import { scheduleRequest } from '../state/deadlines.ts'
-import { noAttempts, noGrantedAttempts, takeSequence, takeToken } from '../state/state.ts'
+import { noAttempts, noAnsweredAttempts, takeSequence, takeToken } from '../state/state.ts'
 import type { LockState, Request } from '../state/state.ts'
 import { storedOptions } from '../state/lock-options.ts'
 import { addHolder } from './holders.ts'
@@ -57,7 +57,7 @@ function createCooldown(state: LockState, { lock, options }: Request, until: Clu
     ),
     ttlMs,
     attempts: noAttempts,
-    grantedAttempts: noGrantedAttempts,
+    answeredAttempts: noAnsweredAttempts,
     token,
     since: state.time,
     deadline: until,

@@ -1,7 +1,10 @@
 // Emits the watch events of an entry. Every node identifies an event by its log entry and its position within that
 // entry. Changing which events an entry emits, or their order, therefore requires a new cluster version
 // (state/version.ts). Otherwise a watcher that resumes on another node would miss events (H62).
+//
+// An unclaimed grant has no events, because its client must not conclude from one that it holds the lock (H95).
 import type { GrantEndReason, HolderEventType } from '../../base/enums.ts'
+import { isUnclaimed } from '../state/deadlines.ts'
 import type { RawEvent, LockEvent } from '../state/event.ts'
 import type { HolderView } from '../state/outcome.ts'
 import type { LockState, Request } from '../state/state.ts'
@@ -28,17 +31,22 @@ const eventTypeByEndReason: Readonly<Record<GrantEndReason, HolderEventType>> = 
 }
 
 export function emitHolderEvent(state: LockState, type: 'granted' | 'changed' | 'resting', grant: Request): void {
-  state.events.push(rawEventOf(state, type, grant))
+  if (!isUnclaimed(state, grant)) state.events.push(rawEventOf(state, type, grant))
 }
 
 export function emitRevokedEvent(state: LockState, grant: Request, { reason }: Revocation): void {
-  state.events.push(rawEventOf(state, 'revoked', grant, null, reason))
+  if (!isUnclaimed(state, grant)) state.events.push(rawEventOf(state, 'revoked', grant, null, reason))
 }
 
 export function emitEndEvent(state: LockState, grant: Request, endedBy: GrantEndReason, reason: string | null): void {
-  state.events.push(
-    rawEventOf(state, isCooldown(grant) ? 'rested' : eventTypeByEndReason[endedBy], grant, endedBy, reason),
-  )
+  if (isUnclaimed(state, grant)) return
+  const type = isCooldown(grant) ? 'rested' : eventTypeByEndReason[endedBy]
+  state.events.push(rawEventOf(state, type, grant, endedBy, reason))
+}
+
+/** Call when a grant that watchers have seen becomes unclaimed. For them, it ends now. */
+export function emitUnclaimedEvent(state: LockState, grant: Request): void {
+  state.events.push(rawEventOf(state, 'expired', grant, 'unclaimed'))
 }
 
 /** Multi-lock waiters are in no queue, so they emit no queue events. */

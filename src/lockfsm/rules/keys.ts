@@ -11,7 +11,7 @@ import type { ChangeLocks, CreateKey, KeyStep, UpdateKey, WithActor } from '../s
 import { scheduleRequest } from '../state/deadlines.ts'
 import { defaultStoredOptions, storedOptions } from '../state/lock-options.ts'
 import type { Rejection, Result } from '../state/outcome.ts'
-import { later, noAttempts, noGrantedAttempts, takeSequence } from '../state/state.ts'
+import { later, noAttempts, noAnsweredAttempts, takeSequence } from '../state/state.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { addUsage, removeUsage } from '../state/usage.ts'
 import { isTooOld } from './admission.ts'
@@ -136,7 +136,7 @@ function createKey(state: LockState, name: LockName, change: CreateKey, { owner,
     options: storedOptions({ key, ...defaultStoredOptions }, ownerOfNew(null, by)),
     ttlMs: leaseOf(change.ttlMs),
     attempts: noAttempts,
-    grantedAttempts: noGrantedAttempts,
+    answeredAttempts: noAnsweredAttempts,
     token: null,
     since: state.time,
     deadline: null,

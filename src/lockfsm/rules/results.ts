@@ -19,8 +19,8 @@ import type {
   SessionOpened,
   StillWaiting,
 } from '../state/outcome.ts'
-import { earlier, hasRequestEnded, hasSessionEnded, revocationOf } from '../state/deadlines.ts'
-import { grantedAttemptsOf, requestsOf } from '../state/state.ts'
+import { earlier, hasRequestEnded, hasSessionEnded, isUnclaimed, revocationOf } from '../state/deadlines.ts'
+import { answeredAttemptsOf, requestsOf } from '../state/state.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { pauseField } from '../state/pauses.ts'
 import { quarantineLeftMs } from '../state/quarantine.ts'
@@ -117,9 +117,12 @@ export function pollTimeoutResult(state: LockState, request: Request): StillWait
   return state.version < since.pollWithoutSession ? nodeLostResult(state, request) : stillWaiting(state, request)
 }
 
-/** The result for an attempt whose node was lost. A sessionless request is reclaimed before the client can retry. */
+/**
+ * The result for an attempt whose node was lost. It asks the client to retry: a sessionless request is about to be
+ * reclaimed, and a session's request keeps its grant only for an attempt that the table still tracks (H12).
+ */
 export function nodeLostResult(state: LockState, request: Request): StillWaiting | DetachedResult {
-  return request.session === null
+  return request.session === null || state.version >= since.lastingSessionGrants
     ? { kind: 'detached', requestId: clientRequestId(request.id) }
     : stillWaiting(state, request)
 }
@@ -199,8 +202,19 @@ export function liveHolders(state: LockState, lock: Lock, max: number, scannedMa
   return live
 }
 
+/** Like `liveHolders`, but without the unclaimed grants, which no response may show as held. */
+export function shownHolders(state: LockState, lock: Lock, max: number, scannedMax: number): readonly Request[] {
+  const shown: Request[] = []
+  visitHolders(lock, scannedMax, (grant) => !isShownAsHeld(state, grant) || shown.push(grant) < max)
+  return shown
+}
+
+export function isShownAsHeld(state: LockState, grant: Request): boolean {
+  return !hasRequestEnded(grant, state.time) && !isUnclaimed(state, grant)
+}
+
 function holdersOf(state: LockState, lock: Lock): readonly HolderView[] {
-  return liveHolders(state, lock, holdersReportedMax, holdersScannedMax).map((grant) => holderView(state, grant))
+  return shownHolders(state, lock, holdersReportedMax, holdersScannedMax).map((grant) => holderView(state, grant))
 }
 
 export function holderView(state: LockState, holder: Request): HolderView {
@@ -293,7 +307,7 @@ export function outcomeAfterSnapshot(
   state: LockState,
   commandId: CommandId,
   command: Exclude<NamedRequest, { readonly kind: 'cancelRequest' }>,
-): QueuedResult | GrantResult | SessionOpened | null {
+): QueuedResult | StillWaiting | GrantResult | SessionOpened | null {
   const isOurs = ({ node, epoch, number }: CommandId): boolean =>
     node === commandId.node && epoch === commandId.epoch && number === commandId.number
   const requestId = storedRequestId(state, command)
@@ -308,6 +322,7 @@ export function outcomeAfterSnapshot(
   const request = session === undefined ? undefined : requestsOf(state, session).get(requestId)
   if (request === undefined) return null
   if (request.attempts.some(isOurs)) return { kind: 'queued' }
-  if (hasRequestEnded(request, state.time) || lostPartIndex(state, request) !== null) return null
-  return grantedAttemptsOf(request).some(isOurs) ? grantResult(state, request, state.time) : null
+  if (hasRequestEnded(request, state.time) || !answeredAttemptsOf(request).some(isOurs)) return null
+  if (request.token === null) return stillWaiting(state, request)
+  return lostPartIndex(state, request) === null ? grantResult(state, request, state.time) : null
 }

@@ -9,6 +9,7 @@ import { later } from './state.ts'
 import type { Break } from './record-types.ts'
 import type { LockState, Request, Session } from './state.ts'
 import type { Revocation } from './lock-options.ts'
+import { since } from './version.ts'
 
 export function hasSessionEnded(session: Session, time: ClusterTime): boolean {
   return sessionEnd(session) <= time
@@ -95,4 +96,12 @@ function requestEnd(request: Request): ClusterTime | null {
 export function earlier(a: ClusterTime | null, b: ClusterTime | null): ClusterTime | null {
   if (a === null) return b
   return b === null || a <= b ? a : b
+}
+
+/**
+ * Whether the request has a grant that no response has told its client of. Such a grant is reclaimed whatever its client
+ * renews, so reads and events must not show it as held (H95).
+ */
+export function isUnclaimed({ version }: LockState, { token, reclaimAt }: Request): boolean {
+  return reclaimAt !== null && token !== null && version >= since.hiddenUnclaimedGrants
 }

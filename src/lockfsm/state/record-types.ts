@@ -114,7 +114,7 @@ export interface RequestRecord extends StoredOptions {
   readonly askedTtlMs: number | null
   readonly ttlMs: number | null
   readonly attempts: readonly Attempt[]
-  readonly grantedAttempts: readonly CommandId[]
+  readonly answeredAttempts: readonly CommandId[]
   /** Null while the request waits. */
   readonly token: Token | null
   readonly since: ClusterTime

@@ -79,4 +79,6 @@ export const since = {
   exactPauses: asClusterVersion(11),
   keptPauses: asClusterVersion(11),
   clockCounters: asClusterVersion(11),
+  lastingSessionGrants: asClusterVersion(11),
+  hiddenUnclaimedGrants: asClusterVersion(11),
 } as const

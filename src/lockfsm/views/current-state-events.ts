@@ -8,6 +8,7 @@ import { sortedFrom } from '../collections/ordered-set.ts'
 import { tokenOf } from '../rules/results.ts'
 import { rawEventOf } from '../rules/events.ts'
 import { holderFrom, isCooldown } from '../rules/holders.ts'
+import { isUnclaimed } from '../state/deadlines.ts'
 import type { RawEvent } from '../state/event.ts'
 import type { Lock, LockState } from '../state/state.ts'
 
@@ -47,7 +48,7 @@ function* requestsFor(state: LockState, lock: Lock): Generator<RawEvent, void> {
   const { nextToken, nextSequence } = state
   for (let grant = holderFrom(lock, 0); grant !== null; grant = holderFrom(lock, tokenOf(grant) + 1)) {
     if (tokenOf(grant) >= nextToken) break
-    yield rawEventOf(state, isCooldown(grant) ? 'resting' : 'held', grant)
+    if (!isUnclaimed(state, grant)) yield rawEventOf(state, isCooldown(grant) ? 'resting' : 'held', grant)
   }
   for (let index = 0; ; index++) {
     const wait = lock.queue.at(index)

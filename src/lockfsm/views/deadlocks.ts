@@ -8,7 +8,7 @@ import type { LockName, SessionId, Token } from '../../base/ids.ts'
 import { memberLockOf } from '../../base/partition-groups.ts'
 import { isCompatible, isCooldown } from '../rules/holders.ts'
 import { awaitedLocks } from '../rules/multi-lock.ts'
-import { identityField, liveHolders, tokenOf } from '../rules/results.ts'
+import { identityField, shownHolders, tokenOf } from '../rules/results.ts'
 import { hasRequestEnded } from '../state/deadlines.ts'
 import type { IdentityField } from '../state/outcome.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
@@ -88,7 +88,7 @@ function graphOf(state: LockState, isReadable: (lock: LockName) => boolean): { g
     graph.set(from, edges)
     for (const lock of awaitedLocks(state, wait)) {
       if (!isReadable(lock.name) || !isStalled(state, lock)) continue
-      const holders = liveHolders(state, lock, holdersPerLockMax, holdersPerLockMax)
+      const holders = shownHolders(state, lock, holdersPerLockMax, holdersPerLockMax)
       steps += holders.length
       isPartial ||= (lock.group?.grants.size ?? 0) > holdersPerLockMax
       for (const edge of edgesOf(wait, { lock, grants: holders.filter((grant) => !isCooldown(grant)), waiters })) {

@@ -1,9 +1,8 @@
 // Read-only queries of jobs and their runs, for the API and the metrics.
 import type { LockName, Sequence } from '../../base/ids.ts'
 import { lastOrdered, sortedFrom } from '../collections/ordered-set.ts'
-import { identityField, tokenOf } from '../rules/results.ts'
+import { identityField, isShownAsHeld, tokenOf } from '../rules/results.ts'
 import { firstHolder, lastBegunRun, lastSuccessOf, runView } from '../rules/runs.ts'
-import { hasRequestEnded } from '../state/deadlines.ts'
 import { findRun, isReopened, isSettled, newestRun, ownerOfJob } from '../state/jobs.ts'
 import type { RunView } from '../state/outcome.ts'
 import type { ScheduleRecord } from '../state/run-record.ts'
@@ -93,7 +92,7 @@ function waitingFor(state: LockState, { name, requestCount }: Job): number {
 
 function runInProgress(state: LockState, lock: LockName): RunView | null {
   const holder = firstHolder(state, lock)
-  if (holder === null || holder.options.once === null || hasRequestEnded(holder, state.time)) return null
+  if (holder === null || holder.options.once === null || !isShownAsHeld(state, holder)) return null
   const { run: name, attempt, maxAttempts, at: startedAt, keep, mustConfirm } = holder.options.once
   const failures = findRun(state, lock, name)?.failures ?? null
   return {

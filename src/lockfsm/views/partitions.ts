@@ -19,7 +19,7 @@ import { isNameBefore, orderedName } from '../collections/byte-order.ts'
 import { sortedFrom } from '../collections/ordered-set.ts'
 import { isCooldown } from '../rules/holders.ts'
 import { identityField, tokenOf } from '../rules/results.ts'
-import { hasRequestEnded } from '../state/deadlines.ts'
+import { hasRequestEnded, isUnclaimed } from '../state/deadlines.ts'
 import type { IdentityField } from '../state/outcome.ts'
 import { pauseOf, pauseView } from '../state/pauses.ts'
 import type { PauseView } from '../state/pauses.ts'
@@ -249,7 +249,8 @@ interface PartitionFacts {
 
 function partitionView(state: LockState, { partition, lock, members, hung }: PartitionFacts): PartitionView {
   const grant = lock === undefined ? null : liveHolder(state, lock)
-  if (grant === null) return { partition, state: hung.has(partition) ? 'hung' : 'unassigned', holder: null }
+  if (grant === null || isUnclaimed(state, grant))
+    return { partition, state: hung.has(partition) ? 'hung' : 'unassigned', holder: null }
   const { owner, since, options } = grant
   const session = grant.session?.id ?? null
   const holder = {

@@ -1,13 +1,13 @@
 // Read-only queries of locks, sessions and requests for the API. They do not remove expired records, but report
 // them as ended, as every command would treat them. Durations are milliseconds of cluster time as of the last applied
 // entry.
-import { countQueuedBefore, identityField, revocationFields } from '../rules/results.ts'
+import { countQueuedBefore, identityField, liveHolders, revocationFields } from '../rules/results.ts'
 import type { IdentityField, RevocationFields } from '../state/outcome.ts'
 import type { Lock, LockState, Request, Session } from '../state/state.ts'
 import type { LockName, RequestId, Sequence, SessionId, Token } from '../../base/ids.ts'
 import type { EndedBy, LockKind, Mode } from '../../base/enums.ts'
 import { multiLockWaitsFor, namesOf } from '../rules/multi-lock.ts'
-import { grantEndReason, hasRequestEnded, hasSessionEnded } from '../state/deadlines.ts'
+import { grantEndReason, hasRequestEnded, hasSessionEnded, isUnclaimed } from '../state/deadlines.ts'
 import {
   blockingLocks,
   grantDetails,
@@ -44,6 +44,8 @@ export interface LockView extends WithheldFields {
   readonly holders: readonly HolderDetails[]
   /** The number of shared or semaphore holders; absent if there are none. */
   readonly holderCount?: number
+  /** The number of unclaimed grants among the first 100, which `holders` omits; absent if there are none. */
+  readonly unclaimedCount?: number
   /** Includes waiters past their deadline that have not been removed yet. */
   readonly queueLength: number
   /** The first 100 waiters. */
@@ -97,6 +99,8 @@ export type RequestView =
       readonly sequence: Sequence
       readonly token: Token
     }
+  /** The lock is reserved for the request, and is reclaimed unless the acquire is retried. */
+  | { readonly state: 'unclaimed'; readonly session: SessionId | null; readonly sequence: Sequence }
   /**
    * `token` and `endedBy` are null for a request that was never granted: it was canceled while it waited, or before it
    * arrived.
@@ -114,6 +118,7 @@ export interface LockSummary extends WithheldFields {
   readonly holders: readonly HolderDetails[]
   readonly severalCount?: number
   readonly holderCount?: number
+  readonly unclaimedCount?: number
   readonly queueLength: number
   /** How long the oldest waiter has waited; absent if there are no waiters. */
   readonly waitedMs?: number
@@ -193,6 +198,7 @@ export function checkToken(state: LockState, { lock: name, token }: { lock: Lock
     const reason = reasonOf(grant, endedBy)
     return { valid: false, endedBy, ...(reason !== null && { reason }), holders }
   }
+  if (isUnclaimed(state, grant)) return { valid: false, endedBy: 'unclaimed', holders }
   const isShown = holders.some((holder) => holder.token === token)
   return { valid: true, holders: isShown ? holders : [...holders, grantDetails(state, grant)] }
 }
@@ -276,11 +282,20 @@ export function counts(state: LockState): {
   }
 }
 
-function countsOf(state: LockState, lock: Lock): Pick<LockSummary, 'holderCount' | 'severalCount'> {
-  const holderCount = countGroupHolders(state, lock)
-  const holders = holderCount === 0 ? {} : { holderCount }
+function countsOf(state: LockState, lock: Lock): Pick<LockSummary, 'holderCount' | 'unclaimedCount' | 'severalCount'> {
+  const unclaimedCount = countUnclaimed(state, lock)
+  const holderCount = countGroupHolders(state, lock) - unclaimedCount
   const severalCount = multiLockWaitsFor(state, lock).length
-  return severalCount === 0 ? holders : { severalCount, ...holders }
+  return {
+    ...(severalCount > 0 && { severalCount }),
+    ...(holderCount > 0 && { holderCount }),
+    ...(unclaimedCount > 0 && { unclaimedCount }),
+  }
+}
+
+function countUnclaimed(state: LockState, lock: Lock): number {
+  const grants = liveHolders(state, lock, holdersShown, holdersShown)
+  return grants.filter((grant) => isUnclaimed(state, grant)).length
 }
 
 function countGroupHolders(state: LockState, lock: Lock): number {
@@ -301,8 +316,11 @@ function* slicesOf(state: LockState, session: Session): Generator<SessionView, v
   const waiting = [...waitsOf(state, session)]
   for (let from = 0; from === 0 || from < Math.max(requests.length, waiting.length); from += requestsPerSlice) {
     const holds: SessionView['holds'][number][] = []
-    for (const { lock, token, options } of requests.slice(from, from + requestsPerSlice))
-      if (token !== null && token < nextToken) holds.push({ lock: lock.name, token, mode: options.mode })
+    for (const request of requests.slice(from, from + requestsPerSlice)) {
+      const { lock, token, options } = request
+      if (token !== null && token < nextToken && !isUnclaimed(state, request))
+        holds.push({ lock: lock.name, token, mode: options.mode })
+    }
     const waits: SessionView['waits'][number][] = []
     for (const wait of waiting.slice(from, from + requestsPerSlice)) {
       const { sequence, id: requestId } = wait
@@ -334,6 +352,7 @@ function sessionInfo(
 function requestView(state: LockState, request: Request): RequestView {
   const { lock, sequence, token } = request
   const session = request.session?.id ?? null
+  if (isUnclaimed(state, request)) return { state: 'unclaimed', session, sequence }
   if (token !== null) return { state: 'granted', session, sequence, token }
   const { position, waitedMs, waitEndsInMs } = waiterView(state, lock, request)
   return {
@@ -372,9 +391,10 @@ export function isElection(state: LockState, { holder }: Lock): boolean {
   return isCandidate(state, holder)
 }
 
-function isCandidate({ time }: LockState, request: Request | null): boolean {
+function isCandidate(state: LockState, request: Request | null): boolean {
   // The search for the key spares a listing from parsing the metadata of ordinary locks.
-  if (request?.metadata?.includes('"value":') !== true || hasRequestEnded(request, time)) return false
+  if (request?.metadata?.includes('"value":') !== true) return false
+  if (hasRequestEnded(request, state.time) || isUnclaimed(state, request)) return false
   return Object.hasOwn(JSON.parse(request.metadata), 'value')
 }
 

@@ -7,7 +7,7 @@ import {
   holdersReportedMax,
   holdersScannedMax,
   holderView,
-  liveHolders,
+  shownHolders,
   expiryOf,
   identityField,
   queueIndexOf,
@@ -77,7 +77,7 @@ export function holderDetails(
   lock: Lock,
   { max = holdersReportedMax, scannedMax = holdersScannedPerRead } = {},
 ): readonly HolderDetails[] {
-  return liveHolders(state, lock, max, scannedMax).map((grant) => grantDetails(state, grant))
+  return shownHolders(state, lock, max, scannedMax).map((grant) => grantDetails(state, grant))
 }
 
 export function grantDetails(state: LockState, grant: Request): HolderDetails {

@@ -197,7 +197,7 @@ function responseOf(
   for (const [partition, claim] of partitionClaims(claims, partitionPrefixOf(call.params.group))) {
     const { token, isRevoked, attendance } = claim
     if (token === null) continue
-    // A grant that no call has received is reclaimed after 30 s, however long its session lasts.
+    // A grant that no call has received may be reclaimed, however long its session lasts.
     const isDelivered = running.has(token) || fetched.has(token) || attendance === 'claimed'
     const validForMs = isDelivered ? claim.validForMs : 0
     const planned = plan?.stops.get(token) ?? (stopped.has(token) ? 'rebalance' : undefined)

@@ -72,6 +72,8 @@ export class BareClient {
     if (response === null || !this.#isExpected(response, [200])) return
     const [holder] = response.body['holders'] as readonly { readonly token: number }[]
     if (holder !== undefined) this.#seen.set(lock, holder.token)
+    // The model cannot express a lock that is taken although it shows no holder.
+    if ('unclaimedCount' in response.body || response.body['endedBy'] === 'unclaimed') return
     if (token === undefined) tell({ kind: 'read', call, holder: holder?.token ?? null })
     else tell({ kind: 'checked', call, token, valid: response.body['valid'] === true })
   }

@@ -5,7 +5,7 @@ import type { LockName, SessionId } from '../../../src/base/ids.ts'
 import { hasBacklog } from '../../../src/lockfsm/rules/work-budget.ts'
 import type { CommandId, NamedGrant } from '../../../src/lockfsm/state/command.ts'
 import { hasRequestEnded } from '../../../src/lockfsm/state/deadlines.ts'
-import { grantedAttemptsOf } from '../../../src/lockfsm/state/state.ts'
+import { answeredAttemptsOf } from '../../../src/lockfsm/state/state.ts'
 import type { LockState, Request, Session } from '../../../src/lockfsm/state/state.ts'
 import type { Random } from '../../support/random.ts'
 
@@ -61,7 +61,7 @@ export class Targets {
 
   /** The request that lists this command among its attempts. */
   requestOf({ node, number }: CommandId): Request | undefined {
-    const attemptsOf = (request: Request) => [...request.attempts, ...grantedAttemptsOf(request)]
+    const attemptsOf = (request: Request) => [...request.attempts, ...answeredAttemptsOf(request)]
     return requestsIn(this.#table.state).find((request) =>
       attemptsOf(request).some((attempt) => attempt.node === node && attempt.number === number),
     )

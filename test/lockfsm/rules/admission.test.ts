@@ -189,7 +189,7 @@ t.test('when a disk is replaced, the attempts of the old one leave the waiting r
   const session = table.open()
   const waits = table.acquire({ requestId: 'waits', waitMs: 60_000, session, node: 'n2' })
   table.entry(null, [diskReplaced(table.state, n2)])
-  t.match(table.lastResult(waits), { kind: 'stillWaiting' })
+  t.match(table.lastResult(waits), { kind: 'detached' })
   t.same(table.queue(), ['waits'], 'with a session the request keeps its place')
 })
 

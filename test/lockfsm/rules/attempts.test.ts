@@ -164,7 +164,7 @@ t.test(
     const without = table.acquire({ requestId: 'lost', waitMs: 50_000, node: 'n2' })
     const other = table.acquire({ requestId: 'other', waitMs: 50_000, node: 'n3' })
     table.nodeLost('n2', 1)
-    t.match(table.lastResult(withSession), { kind: 'stillWaiting', position: 1, queueLength: 3 })
+    t.same(table.lastResult(withSession), { kind: 'detached', requestId: 'kept' })
     t.same(table.lastResult(without), { kind: 'detached', requestId: 'lost' })
     t.equal(table.lastResult(other).kind, 'queued')
     table.at(2_000)

@@ -248,7 +248,7 @@ t.test('H12 the attempts of a lost node leave in bounded entries, and none is gr
   const later = table.acquire({ ...waiting, node: 'n2' })
   table.release(token, { lock: 'last' })
   drain(t, table)
-  t.same(new Set(calls.map((call) => table.lastResult(call).kind)), new Set(['stillWaiting']))
+  t.same(new Set(calls.map((call) => table.lastResult(call).kind)), new Set(['detached']))
   t.equal(table.lastResult(later).kind, 'queued')
 })
 

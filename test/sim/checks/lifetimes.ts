@@ -11,8 +11,8 @@ import { hasRequestEnded, hasSessionEnded } from '../../../src/lockfsm/state/dea
 import { findRun, isInBackoff } from '../../../src/lockfsm/state/jobs.ts'
 import { clientRequestId } from '../../../src/lockfsm/state/request-ids.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
-import { checkToken, viewLock } from '../../../src/lockfsm/views/queries.ts'
-import { holdersIn, isCooldown } from '../../../src/lockfsm/rules/holders.ts'
+import { viewLock } from '../../../src/lockfsm/views/queries.ts'
+import { grantOf, holdersIn, isCooldown } from '../../../src/lockfsm/rules/holders.ts'
 import { isCompatible } from '../../linearizability/lock-model.ts'
 import type { HoldMode } from '../../linearizability/lock-model.ts'
 import { isExtraPart } from '../../../src/lockfsm/rules/multi-lock.ts'
@@ -399,8 +399,11 @@ function isLive(state: LockState, session: SessionId): boolean {
   return record !== undefined && !hasSessionEnded(record, state.time)
 }
 
-function holds(state: LockState, grant: Grant): boolean {
-  return checkToken(state, grant).valid
+/** Unlike the views, this includes a grant that is unclaimed. */
+function holds(state: LockState, { lock: name, token }: Grant): boolean {
+  const lock = state.locks.get(name)
+  const grant = lock === undefined ? null : grantOf(lock, token)
+  return grant !== null && !hasRequestEnded(grant, state.time)
 }
 
 function keyOf({ session, requestId }: { session: SessionId | null; requestId: RequestId }): string {

@@ -7,7 +7,7 @@ import { assert } from '../../../src/base/assert.ts'
 import type { NumberedCommand, CommandId } from '../../../src/lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../../src/lockfsm/state/outcome.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
-import { grantedAttemptsOf } from '../../../src/lockfsm/state/state.ts'
+import { answeredAttemptsOf } from '../../../src/lockfsm/state/state.ts'
 import { grantOf } from '../../../src/lockfsm/rules/holders.ts'
 import type { ApiResponse } from '../machines/api.ts'
 import { attemptTagOf } from '../machines/frontend.ts'
@@ -121,7 +121,7 @@ export class ResponseChecks {
       if (holder === null) continue
       // If more attempts receive the grant than the set can hold, the grant counts as claimed, and no withdrawal ends
       // it.
-      const isKnown = holder.claimed || grantedAttemptsOf(holder).some((attempt) => keyOf(attempt) === keyOf(to))
+      const isKnown = holder.claimed || answeredAttemptsOf(holder).some((attempt) => keyOf(attempt) === keyOf(to))
       assert(
         isKnown,
         () => `H12: attempt ${keyOf(to)} was granted token ${result.token}, whose request does not know it`,

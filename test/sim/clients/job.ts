@@ -342,7 +342,9 @@ export class Job {
     if (response.kind !== 'ok') return
     const facts = summaryOfView(response.body)
     checks.reads.checkRead({ lock, index: response.index, after, facts })
-    called.answered({ kind: 'read', result: facts.token })
+    // The model cannot express a lock that is taken although it shows no holder.
+    const isReserved = facts.token === null && response.body.unclaimedCount !== undefined
+    if (!isReserved) called.answered({ kind: 'read', result: facts.token })
   }
 }
 

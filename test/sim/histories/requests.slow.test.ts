@@ -88,7 +88,7 @@ t.test('H12 an attempt that was removed from its request does not receive the gr
   t.same([outcomeOf(waiting), outcomeOf(alone)], ['waiting', 'waiting'])
   script.heal()
   script.until(() => waiting.reply !== null && alone.reply !== null, 'b has caught up')
-  t.equal(outcomeOf(waiting), 'stillWaiting', '202: the place in the queue is kept')
+  t.equal(outcomeOf(waiting), 'detached', 'the client is told to retry')
   t.equal(outcomeOf(alone), 'detached', 'outcome_unknown: this attempt will not learn what becomes of the request')
   const repeat = script.hold(c, { requestId, session })
   t.equal(repeat.token, script.holder(), 'a repeat within 30 s fetches it')
@@ -321,4 +321,41 @@ t.test('each release wakes exactly one of many waiters', async (t) => {
   }
   const sequences = herd.filter(({ reply }) => reply !== null).map((call) => grantOf(call).sequence)
   t.equal(new Set(sequences).size, 10)
+})
+
+t.test('S8 H95 a session that has its queue position gets and keeps the lock after its node has crashed', async (t) => {
+  const s = fixture()
+  const { script, a, b } = s
+  const token = occupied(s)
+  const { session } = script.openSession(a, 600_000)
+  const queued = script.acquire(a, { session, requestId: script.requestId(), waitMs: 600_000, pollMs: 0 })
+  script.until(() => queued.reply !== null, 'it is queued')
+  t.equal(outcomeOf(queued), 'stillWaiting')
+  a.crash(false)
+  script.advance(15_000)
+  script.release(b, { lock, token })
+  const granted = script.read(b)
+  t.equal(granted, token + 1)
+  script.advance(60_000)
+  t.equal(script.read(b), granted)
+})
+
+t.test('S8 H95 a session does not keep a lock if its client was gone before the queue position arrived', async (t) => {
+  const s = fixture()
+  const { script, a, b, c } = s
+  const token = occupied(s)
+  const { session } = script.openSession(c, 600_000)
+  // b sends the command, but learns of its outcome only after the client has given up.
+  script.world.network.cut(a.id, b.id)
+  const queued = script.acquire(b, { session, requestId: script.requestId(), waitMs: 600_000, pollMs: 0 })
+  script.until(() => script.committed('acquire').length === 2, 'it is queued')
+  queued.hangUp()
+  script.advance(10)
+  script.heal()
+  script.until(() => script.committed('withdraw').length >= 1, 'the withdrawal is applied')
+  script.release(c, { lock, token })
+  const rival = script.acquire(c, { requestId: script.requestId(), waitMs: 60_000, pollMs: 60_000 })
+  t.equal(script.read(c), null)
+  script.advance(31_000)
+  t.equal(outcomeOf(rival), 'granted')
 })

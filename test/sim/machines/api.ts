@@ -1,7 +1,7 @@
 // The API as simulated clients see it: a request names an operation of the service, and a response is classified by its
 // status or error code, as the documentation tells every client to do.
 import type { ProblemDetails } from '../../../src/api/problem.ts'
-import type { LockName, SessionId, Token } from '../../../src/base/ids.ts'
+import type { LockName, Sequence, SessionId, Token } from '../../../src/base/ids.ts'
 import type * as outcome from '../../../src/lockfsm/state/outcome.ts'
 import type { Result } from '../../../src/service/core/responder.ts'
 import * as table from '../../../src/service/operations/index.ts'
@@ -39,8 +39,10 @@ interface Bodies {
     readonly holders: readonly {
       readonly token: Token
       readonly session: SessionId | null
+      readonly sequence: Sequence
       readonly metadata: { readonly revision?: number } | null
     }[]
+    readonly unclaimedCount?: number
     readonly queueLength: number
   }
 }

@@ -50,12 +50,13 @@ function granted(client: string, token: number, when: When, validForMs: number, 
   })
 }
 
-function stillWaiting(client: string, sequence: number, when: When, lock = 'a'): Call {
+function stillWaiting(client: string, sequence: number, when: When, lock = 'a', options: GrantOptions = {}): Call {
+  const { session = null } = options
   const requestId = asRequestId(`${client}-waiting`)
-  return call(client, { kind: 'acquire', lock, requestId, session: null, ...times }, when, {
+  return call(client, { kind: 'acquire', lock, requestId, session, ...times }, when, {
     kind: 'stillWaiting',
     lock: asLockName(lock),
-    session: null,
+    session,
     requestId,
     sequence: asSequence(sequence),
     position: 1,
@@ -91,7 +92,8 @@ function closed(client: string, when: When): Call {
 
 function shown(token: number | null, [sentAt, repliedAt]: When, options: GrantOptions = {}): Read {
   const { lock = 'a', session = null } = options
-  return { lock, node: n1, tracked: { token: token === null ? null : asToken(token), session, sentAt, repliedAt } }
+  const holder = token === null ? { token, sequence: null } : { token: asToken(token), sequence: asSequence(token) }
+  return { lock, node: n1, tracked: { ...holder, session, isReserved: false, sentAt, repliedAt } }
 }
 
 /** The names of the properties that a history violates. */
@@ -257,4 +259,21 @@ t.test('L3 the healed cluster must respond to every call whose client still wait
   t.same(violated([shown(null, [50, Infinity])], recovered), ['recovery'])
   t.same(violated([{ ...pending, isAbandoned: true }], recovered), [], 'the client has disconnected')
   t.same(violated([pending], { ...recovered, now: recovered.now - 1 }), [], 'the cluster still has time')
+})
+
+t.test('S8 a session holds a lock from the read that shows its sequence number', async (t) => {
+  const queued = stillWaiting('x', 1, [0, 10], 'a', { session })
+  const others = [queued, renewed('x', [20, 30], 200), granted('y', 2, [0, 100], 200)]
+  const read = shown(1, [40, 50], { session })
+  t.same(violated([...others, { ...read, follows: queued }]), ['exclusion'])
+  t.same(violated([...others, read]), [], 'the read was not that of the waiter')
+})
+
+t.test('S8 a lock is not reserved for a session that knows its queue position', async (t) => {
+  const free = shown(null, [40, 50])
+  const reserved = { ...free, tracked: { ...free.tracked, isReserved: true } }
+  const queued = stillWaiting('x', 1, [0, 10], 'a', { session })
+  t.same(violated([queued, reserved]), ['sessions'])
+  t.same(violated([stillWaiting('x', 1, [0, 10]), reserved]), [], 'the request has no session')
+  t.same(violated([queued, unanswered('y', 0, 'y-1'), reserved]), [], 'another request has had no response')
 })

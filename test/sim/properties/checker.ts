@@ -42,7 +42,10 @@ export const properties = {
     statement: 'An acknowledged grant survives until its release or its deadline (S3, S5, S6).',
     checks: [missedHolds, earlyEnds, releasedHolders],
   },
-  sessions: { statement: "A session's locks end when the session does.", checks: [survivorsOfSessions] },
+  sessions: {
+    statement: "A session's locks last as long as the session, and end with it (S8).",
+    checks: [survivorsOfSessions, withheldGrants],
+  },
   fairness: {
     statement: 'Waiters are served in the order of their sequence numbers (L2).',
     checks: [grantsOutOfOrder, overtakenWaiters, earlierSequences, lostPositions],
@@ -63,7 +66,8 @@ export interface Violation {
 
 /** A correct history has no violations. */
 export function violationsIn(history: History): readonly Violation[] {
-  const evidence = { ...history, grants: grantsOf(history.calls), holds: holdsOf(history.calls) }
+  const { calls, reads } = history
+  const evidence = { ...history, grants: grantsOf(calls, reads), holds: holdsOf(calls, reads) }
   return Object.values<Property>(properties).flatMap((property) =>
     property.checks.flatMap((check) => Array.from(check(evidence), (description) => ({ property, description }))),
   )
@@ -114,9 +118,12 @@ function* missedHolds({ reads, holds }: Evidence): Iterable<string> {
 }
 
 /** No client is told that its grant or session has ended before the guaranteed time, unless it has ended it itself. */
-function* earlyEnds({ calls }: Evidence): Iterable<string> {
+function* earlyEnds({ calls, reads }: Evidence): Iterable<string> {
   // Without the releases, the holds show that a release within the guaranteed time must find its grant alive.
-  const holds = holdsOf(calls.filter(({ kind }) => kind !== 'release'))
+  const holds = holdsOf(
+    calls.filter(({ kind }) => kind !== 'release'),
+    reads,
+  )
   for (const call of calls) {
     const ended = holds.find((hold) => covers(hold, call.tracked) && showsLossOf(call, hold.grant))
     if (ended !== undefined)
@@ -159,6 +166,28 @@ function* survivorsOfSessions({ calls, reads }: Evidence): Iterable<string> {
         yield `${ending}. ${leaseInWords(call)} in that session.`
     }
   }
+}
+
+/** A session that knows its queue position needs no further acquire, so its grant is never reserved for one. */
+function* withheldGrants({ calls, reads }: Evidence): Iterable<string> {
+  for (const read of reads) {
+    if (!read.tracked.isReserved) continue
+    const acquires = calls.filter((call) => call.kind === 'acquire' && call.lock === read.lock)
+    const sent = acquires.filter(({ tracked }) => tracked.sentAt <= read.tracked.repliedAt)
+    if (sent.every((call) => isKnownToItsClient(call, acquires, read.tracked.sentAt)))
+      yield `${readInWords(read)}, but an unclaimed grant, although every request for it had got its response.`
+  }
+}
+
+/** Whether a response up to this time has granted or rejected the call's request, or has queued it in a session. */
+function isKnownToItsClient(call: Call, acquires: readonly Call[], time: number): boolean {
+  return acquires.some((other) => {
+    if (call.kind !== 'acquire' || other.kind !== 'acquire' || other.requestId !== call.requestId) return false
+    if (other.tracked.repliedAt > time) return false
+    const kind = resultOf(other)?.kind
+    if (kind === 'rejected') return other === call
+    return kind === 'granted' || (kind === 'stillWaiting' && other.session !== null)
+  })
 }
 
 // ---- fairness

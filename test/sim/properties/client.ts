@@ -1,8 +1,9 @@
 // A client of a schedule. Steps tell it which locks to request, and make it misbehave. By itself it does what the manual asks
 // of every client: it renews its leases, polls while it waits, and retries at another node with the same request ID.
+// Some clients with a session follow ZooKeeper's recipe instead of polling: they join the queue, and then read the lock.
 import type { NodeId, SessionId, Token } from '../../../src/base/ids.ts'
-import { resultOf, showsSessionEnd } from './history.ts'
-import type { Call, Request } from './history.ts'
+import { grantsOf, queuedSequenceOf, resultOf, showsSessionEnd } from './history.ts'
+import type { Call, Grant, Read, Request } from './history.ts'
 import { isPending } from './recorder.ts'
 import type { Recorder } from './recorder.ts'
 import { shortPollMs, ttlMs } from './schedule.ts'
@@ -12,12 +13,14 @@ import type { ClientStep, Usage } from './schedule.ts'
 const renewalIntervalMs = ttlMs / 4
 /** How long a client waits for a response that is due, before it turns to the next node. */
 const timeoutMs = 1000
+const readIntervalMs = 250
 
 interface LockRequest {
   readonly id: string
   readonly lock: string
   usage: Usage
   readonly attempts: Call[]
+  readonly reads: Read[]
 }
 
 interface Session {
@@ -30,6 +33,7 @@ export class Client {
   readonly name: string
   readonly #recorder: Recorder
   readonly #usesSessions: boolean
+  readonly #readsWhileQueued: boolean
   /** The nodes that this client can reach, and the one to which it sends its next call. */
   #reachable: readonly NodeId[]
   #node: NodeId
@@ -45,10 +49,15 @@ export class Client {
   /** The time of the next renewal; Infinity once the client is finishing. */
   #renewAt = 0
 
-  constructor(name: string, recorder: Recorder, options: { usesSessions: boolean; node: NodeId }) {
+  constructor(
+    name: string,
+    recorder: Recorder,
+    options: { usesSessions: boolean; prefersReads?: boolean; node: NodeId },
+  ) {
     this.name = name
     this.#recorder = recorder
     this.#usesSessions = options.usesSessions
+    this.#readsWhileQueued = options.usesSessions && options.prefersReads === true
     this.#reachable = recorder.nodes
     this.#node = options.node
   }
@@ -84,7 +93,7 @@ export class Client {
   acquire(lock: string, node: NodeId, usage: Usage): { isDuplicate: boolean; attempts: readonly Call[] } {
     this.#node = node
     const known = this.#requests.get(lock)
-    const request = known ?? { id: this.#nextRequestId(), lock, usage, attempts: [] }
+    const request = known ?? { id: this.#nextRequestId(), lock, usage, attempts: [], reads: [] }
     this.#requests.set(lock, request)
     this.#attempt(request)
     return { isDuplicate: known !== undefined, attempts: request.attempts }
@@ -185,7 +194,7 @@ export class Client {
     }
     for (const request of [...this.#requests.values()]) {
       const grant = grantOf(request)
-      if (grant === null && !request.attempts.some(isPending)) this.#attempt(request)
+      if (grant === null && !request.attempts.some(isPending)) this.#keepWaiting(request)
       else if (grant !== null && now >= grant.receivedAt + (request.usage.holdMs ?? Infinity)) this.#release(request)
     }
     if (now < this.#renewAt) return
@@ -210,6 +219,16 @@ export class Client {
     }
   }
 
+  #keepWaiting(request: LockRequest): void {
+    const { now } = this.#recorder
+    const queued = request.attempts.findLast((attempt) => queuedSequenceOf(attempt) !== null)
+    // Once the wait may have timed out, only another attempt can tell.
+    if (!this.#readsWhileQueued || queued === undefined || now >= queued.tracked.sentAt + request.usage.waitMs)
+      return this.#attempt(request)
+    const lastReadAt = request.reads.at(-1)?.tracked.sentAt ?? -Infinity
+    if (now >= lastReadAt + readIntervalMs) request.reads.push(this.#recorder.read(this.#node, request.lock, queued))
+  }
+
   /** Sends an attempt for the request, or first opens the session that it needs. */
   #attempt(request: LockRequest): void {
     if (this.#usesSessions) this.#session ??= { opening: this.#send({ kind: 'openSession' }), id: null }
@@ -217,7 +236,8 @@ export class Client {
     const { id: requestId, lock, usage } = request
     const session = this.#session?.id ?? null
     const { waitMs, polls } = usage
-    const pollMs = polls ? Math.min(shortPollMs, waitMs) : waitMs
+    const pollMaxMs = this.#readsWhileQueued ? 0 : shortPollMs
+    const pollMs = polls ? Math.min(pollMaxMs, waitMs) : waitMs
     request.attempts.push(this.#send({ kind: 'acquire', lock, requestId, session, waitMs, pollMs }))
   }
 
@@ -280,12 +300,8 @@ export class Client {
   }
 }
 
-function grantOf({ attempts }: LockRequest): { readonly token: Token; readonly receivedAt: number } | null {
-  for (const attempt of attempts) {
-    const result = resultOf(attempt)
-    if (result?.kind === 'granted') return { token: result.token, receivedAt: attempt.tracked.repliedAt }
-  }
-  return null
+function grantOf({ attempts, reads }: LockRequest): Grant | null {
+  return grantsOf(attempts, reads)[0] ?? null
 }
 
 function isOfRequest(call: Call, request: LockRequest): boolean {

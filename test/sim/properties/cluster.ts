@@ -46,7 +46,8 @@ export class Cluster {
     this.network = new Network(this.recorder)
     this.recorder.script.world.onNewLeader = ({ id }) => this.elections.push({ node: id, at: this.recorder.now })
     for (const [position, name] of clientNames.entries()) {
-      const options = { usesSessions: schedule.withSession.includes(name), node: this.select(position) }
+      const usesSessions = schedule.withSession.includes(name)
+      const options = { usesSessions, prefersReads: position % 2 === 1, node: this.select(position) }
       this.#clients.set(name, new Client(name, this.recorder, options))
     }
   }

@@ -36,6 +36,8 @@ export interface Read {
   readonly lock: string
   readonly node: NodeId
   readonly tracked: TrackedRead
+  /** If a waiting client reads the lock to learn of its grant: the call that told it its queue position. */
+  readonly follows?: Call | undefined
 }
 
 export interface Period {
@@ -95,23 +97,41 @@ export function resultOf({ tracked: { reply } }: Pick<Call, 'tracked'>): FinalRe
 }
 
 /** The grants that clients have received, in the order of their arrival. */
-export function grantsOf(calls: readonly Call[]): readonly Grant[] {
+export function grantsOf(calls: readonly Call[], reads: readonly Read[] = []): readonly Grant[] {
+  const reported = [...calls.map(grantInResponse), ...reads.map(grantInRead)].filter((grant) => grant !== null)
   const grants = new Map<string, Grant>()
-  for (const call of calls.toSorted((a, b) => a.tracked.repliedAt - b.tracked.repliedAt || 0)) {
-    const result = resultOf(call)
-    if (call.kind !== 'acquire' || result?.kind !== 'granted') continue
-    const { client, lock, requestId, session } = call
-    const { token, sequence } = result
-    const key = `${requestId} ${token}`
-    if (!grants.has(key))
-      grants.set(key, { client, lock, requestId, session, token, sequence, receivedAt: call.tracked.repliedAt })
+  for (const grant of reported.sort((a, b) => a.receivedAt - b.receivedAt)) {
+    const key = `${grant.requestId} ${grant.token}`
+    if (!grants.has(key)) grants.set(key, grant)
   }
   return [...grants.values()]
 }
 
+function grantInResponse(call: Call): Grant | null {
+  const result = resultOf(call)
+  if (call.kind !== 'acquire' || result?.kind !== 'granted') return null
+  const { client, lock, requestId, session } = call
+  const { token, sequence } = result
+  return { client, lock, requestId, session, token, sequence, receivedAt: call.tracked.repliedAt }
+}
+
+/** A waiter has the lock when a read shows a holder with its sequence number. */
+function grantInRead({ follows, tracked: { token, sequence, repliedAt } }: Read): Grant | null {
+  if (follows?.kind !== 'acquire' || typeof token !== 'number' || sequence === null) return null
+  if (sequence !== queuedSequenceOf(follows)) return null
+  const { client, lock, requestId, session } = follows
+  return { client, lock, requestId, session, token, sequence, receivedAt: repliedAt }
+}
+
+/** The sequence number of the call's request, if the response said that it is queued. */
+export function queuedSequenceOf(call: Call): Sequence | null {
+  const result = resultOf(call)
+  return result?.kind === 'stillWaiting' ? result.sequence : null
+}
+
 /** The periods in which clients relied on their locks, in the order of their grants. */
-export function holdsOf(calls: readonly Call[]): readonly Hold[] {
-  return grantsOf(calls).flatMap((grant) => {
+export function holdsOf(calls: readonly Call[], reads: readonly Read[] = []): readonly Hold[] {
+  return grantsOf(calls, reads).flatMap((grant) => {
     const givenUpAt = calls.find((call) => givesUp(call, grant))?.tracked.sentAt ?? Infinity
     const periods = calls
       .flatMap((call) => guaranteeOf(call, grant) ?? [])

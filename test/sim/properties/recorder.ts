@@ -85,9 +85,10 @@ export class Recorder {
 
   // ---- calls
 
-  read(node: NodeId, lock: string): Read {
+  read(node: NodeId, lock: string, follows?: Call): Read {
     this.#print(`script.beginRead(${node}, asLockName('${lock}'))`)
-    const read = { lock, node, tracked: this.script.beginRead(this.script.world.machine(node), asLockName(lock)) }
+    const tracked = this.script.beginRead(this.script.world.machine(node), asLockName(lock))
+    const read = { lock, node, tracked, follows }
     this.reads.push(read)
     return read
   }

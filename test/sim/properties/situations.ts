@@ -31,6 +31,7 @@ export const situationLabels = {
   waitWithoutPolling: 'A client waits without polling',
   abandonedQueue: 'The clients fall silent while several wait',
   severalLocks: 'A session holds several locks',
+  grantSeenByRead: 'A session learns of its grant from a read',
   sessionEndsWithLock: 'A session ends while it holds a lock',
   sessionReused: 'A session is used after its end',
   silence: 'The clients fall silent while a lock is held',
@@ -52,7 +53,7 @@ export class SituationObserver {
   /** The situations so far. */
   get reached(): ReadonlySet<Situation> {
     const { calls, reads, partitions, probes, silences, healedAt } = this.#cluster.history
-    const holds = holdsOf(calls)
+    const holds = holdsOf(calls, reads)
     // The recovery makes every holder release its locks, so its handovers do not count.
     const handovers = handoversOf(holds.filter(({ from }) => from <= healedAt))
     // A partition that is replaced at once has had no effect.
@@ -75,6 +76,7 @@ export class SituationObserver {
       ),
       waitWithoutPolling: calls.some((call) => call.kind === 'acquire' && call.pollMs > shortPollMs),
       severalLocks: holds.some((hold) => holds.some((other) => isHeldTogether(hold, other))),
+      grantSeenByRead: grantsOf([], reads).length > 0,
       sessionReused: isEndedSessionUsed(calls),
       silence: silences.some((silence) =>
         reads.some(({ tracked }) => includes(silence, tracked.sentAt) && typeof tracked.token === 'number'),

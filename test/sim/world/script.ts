@@ -2,13 +2,14 @@
 // no random clients or faults. All checks of the simulator run. The tests in histories/ and properties/ use it.
 import { assert } from '../../../src/base/assert.ts'
 import { asLockName, asRequestId } from '../../../src/base/ids.ts'
-import type { LockName, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
+import type { LockName, RequestId, Sequence, SessionId, Token } from '../../../src/base/ids.ts'
 import { decodePayload } from '../../../src/codec/command.ts'
 import type { Acquire, Command, NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import type { GrantResult, Result, SessionOpened } from '../../../src/lockfsm/state/outcome.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import type { Replica } from '../../../src/node/replica.ts'
-import { summaryOf, summaryOfView } from '../checks/reads.ts'
+import { liveHolders } from '../../../src/lockfsm/rules/results.ts'
+import { summaryOfView } from '../checks/reads.ts'
 import type { ApiResponse } from '../machines/api.ts'
 import { attemptTagOf } from '../machines/frontend.ts'
 import type { Exchange, Reply } from '../machines/frontend.ts'
@@ -72,6 +73,10 @@ export interface TrackedRead {
   readonly token: Token | null | 'failed' | 'waiting'
   /** The session of the holder, if it has one. */
   readonly session: SessionId | null
+  /** The sequence number of the holder; null if there is none. */
+  readonly sequence: Sequence | null
+  /** Whether the lock has an unclaimed grant. */
+  readonly isReserved: boolean
   readonly sentAt: number
   readonly repliedAt: number
 }
@@ -295,6 +300,8 @@ export class Script {
     const read = {
       token: 'waiting' as TrackedRead['token'],
       session: null as SessionId | null,
+      sequence: null as Sequence | null,
+      isReserved: false,
       sentAt: this.now,
       repliedAt: Infinity,
     }
@@ -306,6 +313,8 @@ export class Script {
       const facts = summaryOfView(response.body)
       read.token = facts.token
       read.session = response.body.holders[0]?.session ?? null
+      read.sequence = response.body.holders[0]?.sequence ?? null
+      read.isReserved = response.body.unclaimedCount !== undefined
       this.world.lockChecks.reads.checkRead({ lock, index: response.index, after, facts })
     }
     this.world.frontend.call(node.id, { operation: 'readLock', params: { lock } }, { reply })
@@ -344,7 +353,9 @@ export class Script {
 
   /** The token that holds `lock` according to the committed log. */
   holder(lock = someLock): Token | null {
-    return summaryOf(this.world.lockChecks.state, lock).token
+    const { state } = this.world.lockChecks
+    const record = state.locks.get(lock)
+    return (record && liveHolders(state, record, 1, Infinity)[0]?.token) ?? null
   }
 }
 

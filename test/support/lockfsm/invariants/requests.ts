@@ -7,7 +7,7 @@ import { queueIndexOf } from '../../../../src/lockfsm/rules/results.ts'
 import { takenListedMax } from '../../../../src/lockfsm/rules/taken-grants.ts'
 import type { CommandId } from '../../../../src/lockfsm/state/command.ts'
 import { hasRequestEnded, hasSessionEnded } from '../../../../src/lockfsm/state/deadlines.ts'
-import { grantedAttemptsOf } from '../../../../src/lockfsm/state/state.ts'
+import { answeredAttemptsOf } from '../../../../src/lockfsm/state/state.ts'
 import type { LockState, Request, Session } from '../../../../src/lockfsm/state/state.ts'
 
 export function checkSession(state: LockState, session: Session): void {
@@ -47,7 +47,8 @@ function checkCleanup({ time }: LockState, session: Session): void {
 
 export function checkRequest(state: LockState, request: Request): void {
   const { lock, session, token, attempts } = request
-  const commandIds: readonly CommandId[] = [...attempts, ...grantedAttemptsOf(request)]
+  const answered = answeredAttemptsOf(request)
+  const commandIds: readonly CommandId[] = [...attempts, ...answered]
   assert(state.locks.get(lock.name) === lock, 'the lock of a request exists')
   if (token === null) queueIndexOf(lock, request)
   else assert(grantOf(lock, token) === request, 'a request with a token holds its lock')
@@ -58,10 +59,11 @@ export function checkRequest(state: LockState, request: Request): void {
     const isListed = session.taken?.some((each) => each.token === token && each.endedBy === 'revoked') === true
     assert(session.supportsRevoke && isListed, 'a renewable session lists its revoked grants')
   }
-  assert(commandIds.length <= state.limits.attemptsMax, 'attempts are limited')
+  assert(Math.max(attempts.length, answered.length) <= state.limits.attemptsMax, 'attempts are limited')
+  assert(token === null || attempts.length === 0, 'a grant has no waiting attempts')
   assert(
-    (token === null ? grantedAttemptsOf(request) : attempts).length === 0,
-    'a waiter has no granted attempts, and a grant has no waiting ones',
+    token !== null || (answered.length === 0 && !request.claimed) || (session !== null && state.version >= 11),
+    'only a waiter of a session has answered attempts',
   )
   const mayStay = request.claimed || (token === null && session !== null)
   const isUnattended = commandIds.length === 0 && !mayStay
@@ -90,7 +92,7 @@ function checkLease({ askedTtlMs, ttlMs, deadline, session, token, options }: Re
 function checkKey(key: Request): void {
   const { lock, session, claimed, ttlMs, deadline, options } = key
   assert(lock.holder === key && session === null, 'a key is an exclusive grant without a session')
-  assert(claimed && grantedAttemptsOf(key).length === 0, 'a key has no attempts and is never reclaimed')
+  assert(claimed && answeredAttemptsOf(key).length === 0, 'a key has no attempts and is never reclaimed')
   assert((deadline === null) === (ttlMs === null), 'a key has a deadline exactly when it has a TTL')
   assert(deadline !== null || options.revocation === null, 'a revoked key has a deadline')
 }
@@ -100,6 +102,6 @@ function checkCommandId(state: LockState, request: Request, { node, epoch, numbe
   assert(known !== undefined && epoch <= known.epoch, 'the epoch of an attempt is known')
   assert(epoch < known.epoch || number <= known.number, 'the number of an attempt has been applied')
   const isLeaving = isLost(state.sweep?.lostNodes ?? [], { node, epoch, number })
-  if (request.token === null)
+  if (request.attempts.some((attempt) => attempt.node === node && attempt.epoch === epoch))
     assert(epoch === known.epoch || isLeaving, 'a waiting attempt is from the current epoch of its node')
 }
