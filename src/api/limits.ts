@@ -6,11 +6,9 @@ export const limits = {
   ttlMinMs: 1000,
   ttlMaxMs: 86_400_000,
   ttlDefaultMs: 30_000,
-  /** The longest time that one call stays open. It limits every poll, and every wait without a session. */
+  /** The longest time that one call stays open. It limits every poll, and every wait without `pollMs`. */
   callMaxMs: 240_000,
   waitMaxMs: 86_400_000,
-  /** Shorter than the minute after which many proxies close an idle request. */
-  pollDefaultMs: 50_000,
   sessionsPerRenewalMax: 1000,
   metadataBytesMax: 4096,
   metadataDepthMax: 32,

@@ -108,7 +108,7 @@ export const AcquireBody = Type.Object(
       Type.Integer({
         minimum: 0,
         maximum: limits.waitMaxMs,
-        description: `how long the request may wait in the queue; the default, 0, tries once; without \`session\` or \`pollMs\` at most ${limits.callMaxMs}`,
+        description: `how long the request may wait in the queue; the default, 0, tries once; without \`pollMs\` at most ${limits.callMaxMs}`,
       }),
     ),
     pollMs: Type.Optional(
@@ -116,8 +116,8 @@ export const AcquireBody = Type.Object(
         minimum: 0,
         maximum: limits.callMaxMs,
         description:
-          'how long this HTTP call may wait (long polling); the request then stays queued. The default is ' +
-          `${limits.pollDefaultMs} with \`session\`, otherwise \`waitMs\``,
+          'how long this HTTP call may wait (long polling); it then gets a 202, and the request stays queued. Without ' +
+          'it, the call lasts until the grant or the end of `waitMs`',
       }),
     ),
     minHoldMs: Type.Optional(

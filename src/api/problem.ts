@@ -3,13 +3,21 @@ import type { Static } from 'typebox'
 import { errorCodes, errorRows } from './errors.ts'
 import type { ErrorCode } from './errors.ts'
 import { ActualEndedBy, EndedBy, SessionId, Token } from './fields.ts'
-import { Holders, QueueLength, revocation } from './holders.ts'
+import { Holder, QueueLength, revocation } from './holders.ts'
 import { Run } from './jobs.ts'
 import { LockPause } from './pauses.ts'
 import { count, orNull, Type } from './schema.ts'
 
 /** The id of the shared schema for problems. */
 export const problemId = 'Problem'
+
+const TokenInProblem = Type.Optional(
+  Type.Integer({
+    ...Token,
+    description: 'a fencing token; a rejected acquire has none without the header `Holdfast-Api`',
+  }),
+)
+const BlockingHolder = Type.Object({ ...Holder.properties, token: TokenInProblem }, { title: 'BlockingHolder' })
 
 export const Problem = Type.Object(
   {
@@ -29,13 +37,13 @@ export const Problem = Type.Object(
     field: Type.Optional(Type.String({ description: 'the invalid field of the body, path, query or headers' })),
     requestId: Type.Optional(Type.String()),
     session: Type.Optional(orNull(SessionId)),
-    token: Type.Optional(Token),
+    token: TokenInProblem,
     endedBy: Type.Optional(EndedBy),
     actualEndedBy: ActualEndedBy,
     ...revocation,
-    run: Type.Optional(Run),
+    run: Type.Optional(Type.Object({ ...Run.properties, token: TokenInProblem }, { title: 'SettledRun' })),
     lock: Type.Optional(Type.String({ description: 'multi-lock requests: one of the locks that was unavailable' })),
-    holders: Type.Optional(Holders),
+    holders: Type.Optional(Type.Array(BlockingHolder, { description: 'the first holders, in token order' })),
     queueLength: Type.Optional(QueueLength),
     quarantineMs: Type.Optional(count('if the quarantine of a recovered cluster is the cause: the time until it ends')),
     pause: LockPause,

@@ -64,7 +64,7 @@ export class CommandCall implements CallRequest {
     this.#responder.queued()
   }
 
-  /** Returns whether a response was sent. If none was, the node withdraws the grant. */
+  /** Returns whether the client was sent the result. If it was not, the node withdraws the attempt. */
   respond(result: CommandResult): boolean {
     const { auth, backend } = this.#call
     this.#isAnswered = true
@@ -76,7 +76,7 @@ export class CommandCall implements CallRequest {
     const now = performance.now()
     this.#meter.count(code, now - this.#since, this.#queuedAt === null ? null : now - this.#queuedAt)
     if (backend.log.level === 'debug') this.#log(code, result, now)
-    return !this.#responder.hasFailed
+    return !this.#responder.hasFailed && code !== 'outcome_unknown'
   }
 
   get #meter(): Meter {

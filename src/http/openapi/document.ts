@@ -92,7 +92,7 @@ const apiVersionHeader = {
   description:
     'The cluster version whose enum values the client knows; 1 if absent. `mode` and `endedBy` report a newer value as ' +
     'the closest older one. `actualMode` and `actualEndedBy` always have the real value. From 7 on, grants and ' +
-    'renewals have `renewInMs`.',
+    'renewals have `renewInMs`. Without this header, a rejected acquire shows no fencing token.',
   schema: { type: 'integer', minimum: 1 },
 }
 

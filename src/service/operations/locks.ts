@@ -233,7 +233,7 @@ function acquireCommand(lock: string, { body, idempotencyKey, backend }: Acquire
   if (maxHoldMs > 0 && maxHoldMs < minHoldMs) throw new InvalidRequest('maxHoldMs', 'must be at least `minHoldMs`')
   const { mode, permits, limit } = modeOf(body)
   const requestId = requestIdOf(idempotencyKey, body.requestId, { isSessionless: session === undefined })
-  checkSessionFields(body)
+  checkDurations(body)
   const once = runOf(body, backend)
   return {
     kind: 'acquire',
@@ -242,7 +242,7 @@ function acquireCommand(lock: string, { body, idempotencyKey, backend }: Acquire
     requestId,
     ttlMs: session === undefined ? (ttlMs ?? limits.ttlDefaultMs) : null,
     waitMs,
-    pollMs: pollMs ?? (session === undefined ? waitMs : limits.pollDefaultMs),
+    pollMs: pollMs ?? waitMs,
     owner: body.owner ?? null,
     metadata: metadataText(body.metadata),
     once,
@@ -269,9 +269,11 @@ function modeOf({ mode, permits, limit }: AcquireCall['body']): Pick<Acquire, 'm
   return { mode: mode ?? defaultMode, permits: 0, limit: 0 }
 }
 
-function checkSessionFields({ session, ttlMs, waitMs = 0, pollMs }: AcquireCall['body']): void {
-  if (session === undefined && pollMs === undefined && waitMs > limits.callMaxMs)
-    throw new InvalidRequest('waitMs', `must be at most ${limits.callMaxMs} without a session or pollMs`)
+function checkDurations({ session, ttlMs, waitMs = 0, pollMs }: AcquireCall['body']): void {
+  if (pollMs === undefined && waitMs > limits.callMaxMs) {
+    const rule = `must be at most ${limits.callMaxMs} without pollMs. To wait longer, send pollMs and repeat the call after each 202`
+    throw new InvalidRequest('waitMs', rule)
+  }
   if (session !== undefined && ttlMs !== undefined) {
     const rule = 'is allowed only without a session: with a session, the lock is held as long as the session lives'
     throw new InvalidRequest('ttlMs', rule)

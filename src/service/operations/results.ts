@@ -3,6 +3,7 @@ import type { ProblemDetails } from '../../api/problem.ts'
 import { unreachable } from '../../base/assert.ts'
 import { describePause } from '../../base/pause-text.ts'
 import type { EndedBy } from '../../base/enums.ts'
+import { firstClusterVersion } from '../../base/ids.ts'
 import type { RequestId, SessionId } from '../../base/ids.ts'
 import type { NotExecutedCode } from '../../codec/frame.ts'
 import type {
@@ -57,9 +58,8 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
       return { status: outcome.repeated ? 'ok' : 'created', body }
     }
     case 'stillWaiting':
-      // Programs written for 0.1.0 do not know that a request without a session can be polled.
-      if (outcome.session === null && !('pollMs' in Object(call.body)))
-        return { problem: unknownOutcome(outcome.requestId) }
+      // A caller that has not asked for polling could take the success status for a grant.
+      if (Object(call.body).pollMs === undefined) return { problem: unknownOutcome(outcome.requestId) }
       return { status: 'waiting', body: { ...outcome, ...showPauseField(outcome, call) } }
     case 'lockRevoked':
     case 'lockBroken':
@@ -156,7 +156,7 @@ export function problemOf(rejection: Rejection, call: Call): ProblemDetails {
     case 'already_released': {
       const { code, requestId, token, endedBy } = rejection
       const detail = `this request was granted with token ${token}, but the grant has ended: ${howItEnded[endedBy]}`
-      return { code, detail, requestId, token, ...endedByFields(endedBy, call) }
+      return { code, detail, requestId, ...hideTokens({ token }, call), ...endedByFields(endedBy, call) }
     }
     case 'already_done':
     case 'attempts_exhausted':
@@ -281,7 +281,7 @@ function notFree(
   const problem = {
     code,
     requestId,
-    holders: showHolders(holders, call),
+    holders: showHolders(holders, call).map((holder) => hideTokens(holder, call)),
     queueLength,
     ...(lock !== undefined && { lock }),
   }
@@ -298,12 +298,30 @@ function notFree(
     const detail = `the cluster was recovered and is in quarantine: it does not grant this request for another ${Math.ceil(quarantineMs / 1000)} s`
     return { detail, quarantineMs, ...problem }
   }
+  const { session } = Object(call.body)
+  if (session !== undefined && holders.some((holder) => holder.session === session)) {
+    const detail = `this session already holds ${which}, and locks are not reentrant. To get that grant again, send the requestId of its acquire`
+    return { detail, ...problem }
+  }
   const orBackoff = holders.length === 0 && 'once' in Object(call.body) ? ', or the run is in backoff' : ''
   const detail =
     code === 'lock_held'
       ? `another client holds ${which} or is next in the queue${orBackoff}`
       : `${which} did not become free in time`
   return { detail, ...problem }
+}
+
+/**
+ * A script that picks the token out of a rejected acquire would work without the lock, and could release another holder's.
+ * Only callers that send `Holdfast-Api` get the tokens, because a client library checks the status.
+ */
+function hideTokens<Fields extends { token: number; fence?: number }>(
+  fields: Fields,
+  { apiVersion }: Call,
+): Fields | Omit<Fields, 'token' | 'fence'> {
+  if (apiVersion > firstClusterVersion) return fields
+  const { token: _token, fence: _fence, ...others } = fields
+  return others
 }
 
 function settledRun({ code, requestId, run }: RunSettled, call: Call): ProblemDetails {
@@ -320,7 +338,7 @@ function settledRun({ code, requestId, run }: RunSettled, call: Call): ProblemDe
     code,
     detail: `run ${JSON.stringify(run.name)} ${what}${by} at ${shown.endedAt}${why}`,
     requestId,
-    run: shown,
+    run: hideTokens(shown, call),
   }
 }
 

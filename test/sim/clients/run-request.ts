@@ -57,7 +57,7 @@ export class RunRequest {
     if (response.kind !== 'rejected') return
     if (liveAttempts === 0) this.#attempt.hadNoEffect()
     const { code, run } = response.problem
-    if (run === undefined || (code !== 'already_done' && code !== 'attempts_exhausted')) return
+    if (run?.token === undefined || (code !== 'already_done' && code !== 'attempts_exhausted')) return
     history.runs.call(this.#named, { kind: 'refused', code, token: asToken(run.token) }, this.#requestedAt).answered()
   }
 
