@@ -179,7 +179,7 @@ export const replicaMetrics: readonly ReplicaMetric[] = [
   },
   {
     name: 'runs_evicted_prematurely_total',
-    help: 'Evicted job runs that may be requested again: those not named after a date or time, and the newest of a job.',
+    help: 'Evicted job runs that may be requested again, because they are not named after a date or time.',
     read: ({ table }) => table.jobs.evicted.premature,
     isCounter: true,
   },

@@ -48,20 +48,29 @@ function nextEviction(records: readonly RunRecord[], settings: HistorySettings):
   // Among identities of equal size, the first by name loses a run. Runs without an identity come first.
   const byIdentity = groupBy(evictableRuns(records, settings), ({ identity }) => identity)
   const share = largest(byIdentity.sort(([a], [b]) => ((a?.identity ?? '') < (b?.identity ?? '') ? -1 : 1)))
-  return share.find(({ name }) => !isDateOrTime(name)) ?? share[0]
+  if (settings.version < 11) return share.find(({ name }) => !isDateOrTime(name)) ?? share[0]
+  const latest = groupBy(records, ({ lock }) => lock).flatMap((runs) => latestRuns(runs, settings))
+  return share.find((run) => !latest.includes(run))
 }
 
 function evictableRuns(records: readonly RunRecord[], { isRequested }: HistorySettings): readonly RunRecord[] {
   return records.filter((run) => !run.keep && !isRequested(run))
 }
 
+function latestRuns(runsOfJob: readonly RunRecord[], settings: HistorySettings): readonly RunRecord[] {
+  return [...newestDatedRuns(runsOfJob, settings), ...lastBegun(runsOfJob.filter(({ name }) => !isDateOrTime(name)))]
+}
+
+function lastBegun(runs: readonly RunRecord[]): readonly RunRecord[] {
+  return runs.toSorted((a, b) => (a.firstToken ?? a.token) - (b.firstToken ?? b.token)).slice(-1)
+}
+
 /** A forgotten run has attempt 0. An extra run is named after a second, with the offset +00:00. */
 function newestDatedRuns(runsOfJob: readonly RunRecord[], { version }: HistorySettings): readonly RunRecord[] {
   const dated = runsOfJob.filter(({ name, attempt }) => isDateOrTime(name) && attempt > 0)
-  const lastBegun = dated.toSorted((a, b) => (a.firstToken ?? a.token) - (b.firstToken ?? b.token)).slice(-1)
-  if (version < 10) return lastBegun
+  if (version < 10) return lastBegun(dated)
   const regular = dated.filter(({ name }) => !/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{3})?\+00:00$/.test(name))
-  return [...lastBegun, ...regular.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(-1)]
+  return [...lastBegun(dated), ...regular.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(-1)]
 }
 
 /** The runs that start within the first quarter of the bytes. */

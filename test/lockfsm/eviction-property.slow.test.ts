@@ -1,4 +1,4 @@
-// The histories of the search must keep reaching every kind of eviction, in both cluster versions.
+// The histories of the search must keep reaching every kind of eviction, in each cluster version that changed the rule.
 import t from 'tap'
 import { createRandom } from '../support/random.ts'
 import { checkEvictions } from './eviction-property.ts'
@@ -7,7 +7,8 @@ t.test(
   'H54 the table evicts the runs that the model predicts, also after upgrades, reloads and restores',
   async (t) => {
     const seen = new Set<string>()
-    for (let seed = 1; seed <= 12; seed++) checkEvictions(createRandom(seed), seen)
-    t.same([...seen].sort(), ['overtaking in 10', 'premature in 10', 'premature in 9', 'routine in 10', 'routine in 9'])
+    for (let seed = 1; seed <= 18; seed++) checkEvictions(createRandom(seed), seen)
+    const inEach = [9, 10, 11].flatMap((version) => [`premature in ${version}`, `routine in ${version}`])
+    t.same(seen, new Set([...inEach, 'overtaking in 10', 'overtaking in 11']))
   },
 )

@@ -38,7 +38,7 @@ class JobHistory {
     this.#random = random
     this.#seen = seen
     this.#jobs = Array.from({ length: 8 }, () => random.pick(['a', 'a', 'a', 'b', 'c', 'd', 'a-long-name']))
-    this.#table = new Table({ version: random.pick([9, newestClusterVersion]) })
+    this.#table = new Table({ version: random.pick([9, 10, newestClusterVersion]) })
     this.#bytesMax = random.pick([3_000, 8_000, 16_000])
   }
 

@@ -52,11 +52,12 @@ export class RunModel {
     return { kind: 'runsForgotten', forgotten: new Set(gone.map(({ grant }) => nameOf(grant))).size }
   }
 
-  /** Evicts every run that has no holder or waiter. */
-  evict(requests: readonly ModelRequest[]): void {
-    this.made = this.made.filter(({ grant }) =>
-      requests.some((each) => each.lock === grant.lock && nameOf(each) === nameOf(grant)),
-    )
+  /** Evicts every run that has no holder or waiter, and from version 11 on is not the one of its job that began last. */
+  evict(requests: readonly ModelRequest[], version: number): void {
+    const isFirstAttempt = (made: RunAttempt) => this.made.find(({ grant }) => isSameRun(grant, made.grant)) === made
+    const lastBegunOf = (lock: string) => this.made.findLast((made) => made.grant.lock === lock && isFirstAttempt(made))
+    const latest = version < 11 ? [] : this.made.flatMap(({ grant }) => lastBegunOf(grant.lock)?.grant ?? [])
+    this.made = this.made.filter(({ grant }) => [...requests, ...latest].some((each) => isSameRun(each, grant)))
   }
 
   private last(asked: { lock: string; options: LockOptions }): RunAttempt | undefined {
@@ -65,3 +66,4 @@ export class RunModel {
 }
 
 const nameOf = ({ options }: { options: LockOptions }) => options.once?.run
+const isSameRun = (a: ModelRequest, b: ModelRequest) => a.lock === b.lock && nameOf(a) === nameOf(b)

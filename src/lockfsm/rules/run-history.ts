@@ -8,9 +8,11 @@
 //
 // Any other eviction takes a run from the identity that has the most bytes of such runs, so one tenant cannot make the
 // migrations of a smaller one execute again. A quota would do that too, but it would reject new runs.
+//
+// A job's latest run is never evicted. If that identity has only such runs, its new jobs are rejected instead.
 import type { LockName } from '../../base/ids.ts'
 import { isDateOrTime } from '../../base/run-names.ts'
-import { orderedFrom } from '../collections/ordered-set.ts'
+import { firstOrdered, orderedFrom } from '../collections/ordered-set.ts'
 import type { ForgetRuns, RestoreRuns } from '../state/command.ts'
 import { firstEvictable } from '../state/evictable-runs.ts'
 import { deleteSchedule, findRun, forgetRun, isReopened, newestRun, storeRun } from '../state/jobs.ts'
@@ -44,6 +46,15 @@ export function checkKeptQuota(state: LockState, lock: LockName, once: RunOption
   const isKept = once.keep || findRun(state, lock, once.run)?.keep === true
   const max = keptBytesMax(state)
   return isKept && state.jobs.keptBytes >= max ? quotaExceeded('keptRuns', max) : null
+}
+
+/** Rejects the first run of a job if no eviction can make room for it. Later runs replace the job's latest one. */
+export function checkHistoryRoom(state: LockState, lock: LockName, identity: string | null): Rejection | null {
+  const { jobs, version } = state
+  if (version < since.lastingLatestRuns || (jobs.byName.get(lock)?.runs.size ?? 0) > 0) return null
+  const isFull = jobs.historyBytes > historyBytesMax(state) && nextEviction(state) === null
+  const isLargest = firstOrdered(jobs.evictable.largestFirst)?.identity === identity
+  return isFull && isLargest ? quotaExceeded('jobs', jobs.byName.size) : null
 }
 
 /** Returns the run that must be evicted next, or null if the history fits or nothing can be evicted. */

@@ -22,14 +22,15 @@ export function deleteEvictable(evictable: EvictableRuns, run: RunRecord): void 
   if (deleteDated(evictable.dated, run)) return
   const share = evictable.shares.get(run.identity)
   if (share === undefined) return
-  if (deleteOrdered(share.undated, run) || deleteOrdered(share.newestDated, run))
+  if (deleteOrdered(share.undated, run) || deleteOrdered(share.newest, run))
     resizeShare(evictable, share, -runBytes(run))
 }
 
 export function firstEvictable({ dated, largestFirst }: EvictableRuns, version: ClusterVersion): RunRecord | null {
   if (dated.runs.size > 0) return version < since.fairEviction ? firstOrdered(dated.runs) : oldestOfLargestJob(dated)
   const largest = firstOrdered(largestFirst)
-  return largest && (firstOrdered(largest.undated) ?? firstOrdered(largest.newestDated))
+  if (largest === null) return null
+  return firstOrdered(largest.undated) ?? (version < since.lastingLatestRuns ? firstOrdered(largest.newest) : null)
 }
 
 function resizeShare({ shares, largestFirst }: EvictableRuns, share: HistoryShare, bytes: number): void {

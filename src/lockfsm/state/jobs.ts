@@ -76,7 +76,7 @@ export function storeRun(state: LockState, run: RunRecord): void {
 export function addRun(state: LockState, run: RunRecord): void {
   const { jobs } = state
   const job = ensureJob(jobs, run.lock)
-  const newestBefore = newestDatedRuns(state, job)
+  const newestBefore = newestRuns(state, job)
   countOwner(state, job, -1)
   addOrdered(job.runs, run)
   job.runsByName.set(run.name, run)
@@ -85,7 +85,7 @@ export function addRun(state: LockState, run: RunRecord): void {
   else if (isDateOrTime(run.name)) {
     addOrdered(job.datedRuns, run)
     if (!isExtraRunName(run.name)) addOrdered(job.datedByName, run)
-  }
+  } else addOrdered(job.undatedRuns, run)
   countOwner(state, job, 1)
   countRun(state, run, 1)
   if (job.requests.has(run.name)) countRequestedRun(state, run, 1)
@@ -97,18 +97,19 @@ export function addRun(state: LockState, run: RunRecord): void {
 export function forgetRun(state: LockState, run: RunRecord): void {
   const { jobs, changes } = state
   const job = ensureJob(jobs, run.lock)
-  const wasNewest = newestDatedRuns(state, job).includes(run)
+  const wasNewest = newestRuns(state, job).includes(run)
   countOwner(state, job, -1)
   deleteOrdered(job.runs, run)
   job.runsByName.delete(run.name)
   if (isReopened(run)) job.reopenedCount -= 1
   else if (deleteOrdered(job.datedRuns, run)) deleteOrdered(job.datedByName, run)
+  else deleteOrdered(job.undatedRuns, run)
   countOwner(state, job, 1)
   countRun(state, run, -1)
   if (job.requests.has(run.name)) countRequestedRun(state, run, -1)
   deleteOrdered(jobs.backoffs, run)
   reindexRun(state, job, run)
-  if (wasNewest) for (const newest of newestDatedRuns(state, job)) reindexRun(state, job, newest)
+  if (wasNewest) protectNewestRuns(state, job)
   if (!changes.runs.delete(run)) changes.forgottenRuns.push(run)
   dropIfEmpty(jobs, job)
 }
@@ -179,8 +180,15 @@ export function removeFromJob(state: LockState, request: Request): void {
  */
 export function evictionClassOf(state: LockState, job: Job, run: RunRecord): EvictionClass | null {
   if (run.keep || job.requests.has(run.name)) return null
-  if (!isDateOrTime(run.name)) return 'undated'
-  return newestDatedRuns(state, job).includes(run) ? 'newestDated' : 'dated'
+  if (newestRuns(state, job).includes(run)) return 'newest'
+  return isDateOrTime(run.name) ? 'dated' : 'undated'
+}
+
+/** Returns the runs that are protected because they are the job's latest, among its dated runs or among its others. */
+function newestRuns(state: LockState, job: Job): readonly RunRecord[] {
+  const dated = newestDatedRuns(state, job)
+  const undated = state.version < since.lastingLatestRuns ? null : lastItem(job.undatedRuns)
+  return undated === null ? dated : [...dated, undated]
 }
 
 /**
@@ -195,9 +203,9 @@ function newestDatedRuns({ version }: LockState, job: Job): readonly RunRecord[]
   return greatest === null || greatest === lastBegun ? [lastBegun] : [lastBegun, greatest]
 }
 
-/** Call when the state has reached cluster version 10, because the job's records may have been indexed before that. */
-export function protectGreatestRun(state: LockState, job: Job): void {
-  reindexRun(state, job, lastItem(job.datedByName) ?? undefined)
+/** Call when the cluster version has changed too, because it decides which runs are protected. */
+export function protectNewestRuns(state: LockState, job: Job): void {
+  for (const newest of newestRuns(state, job)) reindexRun(state, job, newest)
 }
 
 /** Updates the indexes that depend on the run's requests and on the job's other runs. The run may have been deleted. */
@@ -254,6 +262,7 @@ function ensureJob({ byName, inOrder }: Jobs, name: LockName): Job {
     schedule: null,
     datedRuns: createOrderedSet(isBegunBefore),
     datedByName: createOrderedSet(hasSmallerName),
+    undatedRuns: createOrderedSet(isBegunBefore),
     reopenedCount: 0,
     awaitedSettled: createOrderedSet(isRecordedBefore),
     requests: new Map(),

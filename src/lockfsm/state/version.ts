@@ -81,4 +81,5 @@ export const since = {
   clockCounters: asClusterVersion(11),
   lastingSessionGrants: asClusterVersion(11),
   hiddenUnclaimedGrants: asClusterVersion(11),
+  lastingLatestRuns: asClusterVersion(11),
 } as const

@@ -203,7 +203,8 @@ t.test('H54 an identity that fills the history evicts its own runs, and not thos
     'jobs with one dated run': (table: Table, index: number) => finish(table, minute(0), { lock: `job-${index}` }),
   }
   for (const [title, flood] of Object.entries(floods)) {
-    const table = newTable({ historyKiB: 16 })
+    // From cluster version 11 on, the flood of jobs is rejected instead.
+    const table = newTable({ historyKiB: 16, version: title === 'undated runs' ? 11 : 10 })
     finish(table, 'ownerless')
     table.as('bob')
     // Runs with `keep` have their own quota, so they do not make bob the largest user.
@@ -217,6 +218,43 @@ t.test('H54 an identity that fills the history evicts its own runs, and not thos
     for (const run of ['ownerless', 'schema-1', '2026-12-24'])
       t.match(table.acquire({ once: run }).result, { code: 'already_done' }, `${title}: ${run}`)
   }
+})
+
+t.test('H54 other jobs never evict the latest run of a job, also after an upgrade or a reload', async (t) => {
+  const table = newTable({ historyKiB: 8, version: 10 })
+  for (const run of ['old-prices', 'new-prices']) finish(table, run)
+  finish(table, '2026-12-24', { lock: 'nightly' })
+  table.upgrade()
+  for (let index = 0; index < 80; index++) {
+    finish(table, `event-${index}`, { lock: `webhooks-${index % 4}` })
+    if (index === 40) table.reload()
+  }
+  t.same([has(table, 'old-prices'), has(table, 'new-prices'), has(table, '2026-12-24', 'nightly')], [false, true, true])
+  t.ok(table.state.jobs.historyBytes <= historyBytesMax(table.state))
+})
+
+t.test('H54 the retry of an earlier run does not expose the latest run to eviction', async (t) => {
+  const table = newTable({ historyKiB: 8 })
+  table.fail(table.hold({ once: 'earlier' }).token)
+  for (const run of ['latest', 'earlier']) finish(table, run)
+  for (let index = 0; index < 40; index++) finish(table, `order-${index}`, { lock: 'orders' })
+  t.same([has(table, 'earlier'), has(table, 'latest')], [false, true])
+})
+
+t.test('H54 an identity whose latest runs fill the history gets no new job, and harms no other', async (t) => {
+  const table = newTable({ historyKiB: 16 })
+  for (const run of ['schema-1', 'schema-2']) finish(table.as('bob'), run)
+  table.as('ann')
+  let count = 0
+  while (table.state.jobs.historyBytes <= historyBytesMax(table.state)) finish(table, once, { lock: `job-${count++}` })
+  t.match(table.acquire({ once, lock: 'one-more' }).result, { code: 'quota_exceeded', limit: 'jobs' })
+  t.equal(table.state.jobs.evicted.premature, 0)
+  finish(table, 'tomorrow', { lock: 'job-0' })
+  t.same([has(table, once, 'job-0'), has(table, 'tomorrow', 'job-0')], [false, true], 'its jobs continue')
+  finish(table.as('bob'), once, { lock: 'report' })
+  t.ok(has(table, 'schema-1'))
+  for (const job of ['job-0', 'job-1', 'job-2']) table.send({ kind: 'forgetRuns', lock: asLockName(job), run: null })
+  t.match(table.as('ann').acquire({ once, lock: 'one-more' }).result, { kind: 'granted' })
 })
 
 t.test('identities with equal shares lose runs in turn, and a reloaded table evicts the same runs', async (t) => {

@@ -64,6 +64,8 @@ function checkJob({ changes }: LockState, job: Job): void {
   checkOrdered(job.datedRuns, dated, 'a job lists its dated runs')
   const regular = dated.filter(({ name }) => !isExtraRunName(name))
   checkOrdered(job.datedByName, regular, 'a job lists its dated runs by name, without extra runs')
+  const undated = runs.filter(({ name }) => !isDateOrTime(name))
+  checkOrdered(job.undatedRuns, undated, 'a job lists its other runs')
   assert(job.reopenedCount === runs.filter(isReopened).length, 'a job counts its forgotten runs')
   const awaited = runs.filter((run) => isSettled(run) && job.requests.has(run.name))
   checkOrdered(job.awaitedSettled, awaited, 'a job lists its settled runs that have waiters')
@@ -89,18 +91,18 @@ function checkEvictableRuns(state: LockState, jobs: readonly Job[]): void {
   const ofClass = (each: EvictionClass): RunRecord[] =>
     jobs.flatMap((job) => [...job.runsByName.values()].filter((run) => evictionClassOf(state, job, run) === each))
   const undated = ofClass('undated')
-  const newestDated = ofClass('newestDated')
+  const newest = ofClass('newest')
   checkDatedRuns(dated, ofClass('dated'))
   checkOrdered(largestFirst, [...shares.values()], 'the shares of the history are sorted by size')
   assert(
-    [...undated, ...newestDated].every(({ identity }) => shares.has(identity)),
+    [...undated, ...newest].every(({ identity }) => shares.has(identity)),
     'an identity has its share',
   )
   for (const [identity, share] of shares) {
     const own = (runs: RunRecord[]): RunRecord[] => runs.filter((run) => run.identity === identity)
     checkOrdered(share.undated, own(undated), 'a share lists its undated runs')
-    checkOrdered(share.newestDated, own(newestDated), 'a share lists its newest dated runs')
-    assert(share.bytes > 0 && share.bytes === bytesOfRuns(own([...undated, ...newestDated])), 'a share is counted')
+    checkOrdered(share.newest, own(newest), 'a share lists its newest dated runs')
+    assert(share.bytes > 0 && share.bytes === bytesOfRuns(own([...undated, ...newest])), 'a share is counted')
   }
 }
 
