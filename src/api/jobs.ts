@@ -51,7 +51,7 @@ export const RunOutcome = oneOf(runOutcomes, {
   description:
     'the outcome of the run, for a lock acquired with `once`; after `failed`, the next waiter makes another attempt; ' +
     '`interrupted` is for an orderly shutdown, and uses no attempt up to ten times per run unless `maxAttempts` is 1; ' +
-    'default `done`',
+    'without an outcome, the run is given up until an operator retries it',
 })
 
 export const Cause = Type.String({
@@ -87,7 +87,7 @@ export const Run = Type.Object(
       description: '`failed`: the last attempt failed and attempts remain; `given_up`: no attempts remain',
     }),
     attempt: count('number of the latest attempt, starting at 1; the other fields describe that attempt'),
-    maxAttempts: count('the `maxAttempts` that the latest attempt requested'),
+    maxAttempts: count('the `maxAttempts` that the latest attempt requested, or `attempt` if it had no outcome'),
     owner: orNull(Type.String()),
     identity: Identity,
     token: Token,

@@ -271,6 +271,9 @@ export const BreakResponse = Type.Object({
   ended: count('number of grants that were ended; at most 10,000 per call'),
   holders: Holders,
 })
+const GivenUp = Type.Optional(
+  Type.Boolean({ description: 'true if the lock belonged to a run, which was given up because `outcome` was missing' }),
+)
 export const ReleaseResponse = Type.Object({
   lock: Type.String(),
   token: Token,
@@ -285,6 +288,7 @@ export const ReleaseResponse = Type.Object({
   late: Type.Optional(
     Type.Boolean({ description: 'true if the lock had already been lost, but its run is still recorded as done' }),
   ),
+  givenUp: GivenUp,
 })
 export const CheckResponse = Type.Object({
   lock: NameInPath,
@@ -419,6 +423,7 @@ export const ReleaseAllResponse = Type.Object({
     Type.Object({
       ...grant,
       repeated: Type.Optional(Type.Boolean({ description: 'true if the lock had already been released' })),
+      givenUp: GivenUp,
     }),
   ),
   stale: Type.Array(

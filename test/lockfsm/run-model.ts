@@ -6,7 +6,7 @@ import type { ModelRequest, ExpectedResult } from './model-records.ts'
 
 interface RunAttempt {
   readonly grant: ModelRequest
-  how: 'done' | 'failed' | 'lost' | 'late'
+  how: 'done' | 'failed' | 'lost' | 'late' | 'givenUp'
 }
 
 export class RunModel {
@@ -21,6 +21,7 @@ export class RunModel {
     const last = this.last({ lock, options })
     if (last === undefined) return null
     if (last.how === 'done' || last.how === 'late') return { kind: 'rejected', code: 'already_done' }
+    if (last.how === 'givenUp') return { kind: 'rejected', code: 'attempts_exhausted' }
     const { attempt = 0, options: asked } = last.grant
     return attempt < (asked.once?.maxAttempts ?? 0) ? null : { kind: 'rejected', code: 'attempts_exhausted' }
   }

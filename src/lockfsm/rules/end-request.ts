@@ -2,7 +2,7 @@
 // writes its tombstone. These functions do not serve the lock's queue. The caller does so after it has ended everything
 // that ends together, or a lock could be granted to a session that is about to end (H6).
 import type { LockName, Token } from '../../base/ids.ts'
-import type { GrantEndReason, RunOutcome } from '../../base/enums.ts'
+import type { GrantEndReason } from '../../base/enums.ts'
 import { trackQueue } from '../state/crowded.ts'
 import { trackBlock, trackEnd, trackTombstone } from '../state/changes.ts'
 import { unschedule } from '../collections/deadline-heap.ts'
@@ -42,6 +42,7 @@ import { startCooldown } from './cooldown.ts'
 import { removeHolder } from './holders.ts'
 import { removeFromJob } from '../state/jobs.ts'
 import { endRunAttempt, settledRunRejection } from './runs.ts'
+import type { ReportedOutcome } from './runs.ts'
 import { awaitedLocks, isFreeFor, namesOf, removeMultiLockWait } from './multi-lock.ts'
 import { unlistRevoked, notifySession } from './taken-grants.ts'
 
@@ -71,7 +72,7 @@ interface EndGrantOptions {
   /** The reason given by the client that broke the lock, or by the holder whose job run failed. */
   readonly reason?: string | null
   /** The job run outcome that was reported with a release by token. */
-  readonly outcome?: RunOutcome | null
+  readonly outcome?: ReportedOutcome | null
 }
 
 /**

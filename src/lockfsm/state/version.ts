@@ -82,4 +82,5 @@ export const since = {
   lastingSessionGrants: asClusterVersion(11),
   hiddenUnclaimedGrants: asClusterVersion(11),
   lastingLatestRuns: asClusterVersion(11),
+  explicitOutcomes: asClusterVersion(11),
 } as const

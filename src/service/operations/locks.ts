@@ -9,6 +9,7 @@ import type { GrantResult } from '../../lockfsm/state/outcome.ts'
 import type { RunOptions } from '../../lockfsm/state/lock-options.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { addressedLock } from '../auth/permissions.ts'
+import { clusterVersion } from '../core/node-status.ts'
 import { InvalidRequest } from '../core/rejections.ts'
 import { ok } from '../core/responder.ts'
 import { metadataText, requestAddress, requestIdOf, sessionOrNull } from './inputs.ts'
@@ -121,7 +122,7 @@ export const releaseLock = operation({
     { feature: 'outcome interrupted', since: since.runPolicy, when: ({ body }) => body.outcome === 'interrupted' },
     { feature: 'cause', since: since.runHistory, when: ({ body }) => body.cause !== undefined },
   ],
-  command: ({ params, body }) => releaseCommand(params.lock, body),
+  command: ({ params, body, backend }) => releaseCommand(params.lock, body, backend),
 })
 
 export const releaseLocks = operation({
@@ -303,15 +304,22 @@ function runOf(body: AcquireCall['body'], backend: Backend): RunOptions | null {
   return { run: once, maxAttempts, attempt: 0, at, retryMs, mustConfirm: confirm, keep }
 }
 
-function releaseCommand(name: string, body: Static<typeof api.ReleaseBody>): Release | ReleaseFailed {
-  const { outcome = 'done', cause = null } = body
+function releaseCommand(name: string, body: Static<typeof api.ReleaseBody>, backend: Backend): Release | ReleaseFailed {
+  const { outcome, cause = null } = body
   const lock = asLockName(name)
   const token = asToken(body.token)
   const session = sessionOrNull(body.session)
-  if (outcome !== 'done')
+  if (outcome === 'failed' || outcome === 'interrupted')
     return { kind: 'releaseFailed', lock, token, session, cause, isInterrupted: outcome === 'interrupted' }
   if (cause !== null) throw new InvalidRequest('cause', 'is allowed only with the outcome `failed` or `interrupted`')
-  return { kind: 'release', lock, token, session }
+  const lacksOutcome = (outcome === undefined && requiresOutcomes(backend)) || undefined
+  return { kind: 'release', lock, token, session, lacksOutcome }
+}
+
+/** Only a node that is not ready asks the leader for the version, or every release would wait for that during an upgrade. */
+function requiresOutcomes({ node, reads }: Backend): boolean {
+  const isReady = node.replica?.fitness.canStartRequests === true
+  return isReady ? clusterVersion(node) >= since.explicitOutcomes : reads.hasVersion(since.explicitOutcomes)
 }
 
 function checkDistinct(names: readonly string[]): void {

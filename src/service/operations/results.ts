@@ -77,7 +77,8 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
   }
 }
 
-function releasedBody({ lock, token, repeated, late }: ReleaseResult): object {
+function releasedBody({ lock, token, repeated, late, givenUp }: ReleaseResult): object {
+  if (givenUp !== undefined) return { lock, token, released: true, givenUp }
   if (late !== undefined) return { lock, token, released: true, late }
   return repeated === undefined ? { lock, token, released: true } : { lock, token, released: true, repeated }
 }

@@ -157,3 +157,28 @@ t.test(
     t.has((await get(app, '/v1/jobs/moved')).body, { schedule })
   },
 )
+
+t.test('a run that is released without an outcome is given up, until an operator retries it', async (t) => {
+  const releases = {
+    alone: (token: number) => release(app, 'alone', { token }),
+    together: (token: number) => post(app, '/v1/locks/release', { locks: [{ lock: 'together', token }] }),
+  }
+  for (const [job, send] of Object.entries(releases)) {
+    const { text } = await send(tokenOf(await acquire(app, job, { once: 'run' })))
+    t.match(text, /"givenUp":true/, job)
+    const run = { state: 'given_up', failures: [{ cause: 'the lock was released without an outcome' }] }
+    t.match((await get(app, `/v1/jobs/${job}`)).body, { runs: [run] }, job)
+    t.match((await acquire(app, job, { once: 'run' })).body, { code: 'attempts_exhausted' }, job)
+    await post(app, `/v1/jobs/${job}/retry`, {})
+    const token = tokenOf(await acquire(app, job, { once: 'run' }))
+    t.same((await release(app, job, { token, outcome: 'done' })).body, { lock: job, token, released: true })
+    t.match((await acquire(app, job, { once: 'run' })).body, { code: 'already_done' }, job)
+  }
+})
+
+t.test('a release without an outcome does not complete a run whose lock was lost', async (t) => {
+  const token = tokenOf(await acquire(app, 'broken', { once: 'run' }))
+  await post(app, '/v1/locks/broken/break', {})
+  t.match((await release(app, 'broken', { token })).body, { code: 'token_stale' })
+  t.match((await release(app, 'broken', { token, outcome: 'done' })).body, { late: true })
+})
