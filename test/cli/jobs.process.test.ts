@@ -56,6 +56,19 @@ t.test(
   },
 )
 
+t.test('release marks a run as done only with --done', async (t) => {
+  const acquire = async (run: string) => (await holdfast(t, ['acquire', '--once', run, 'manual'], here)).out.trim()
+  const token = await acquire('monday')
+  for (const flags of [
+    ['--done', '--failed'],
+    ['--done', 'other', '1'],
+    ['--cause', 'why', 'other', '1'],
+  ])
+    t.match(await holdfast(t, ['release', 'manual', token, ...flags], here), { code: 112 })
+  t.match(await holdfast(t, ['release', '--done', 'manual', token], here), { code: 0, err: /^$/ })
+  t.match((await holdfast(t, ['runs', 'manual'], here)).out, /^monday +done/m)
+})
+
 t.test('if the name of the run is missing because a variable is not set, nothing starts', async (t) => {
   for (const name of [[''], []])
     t.match(await holdfast(t, ['run', '--once', ...name, 'x', '--', 'echo', 'ran'], here), { code: 112, out: /^$/ })

@@ -43,6 +43,7 @@ interface RenewFlags extends ConnectionFlags {
 
 interface ReleaseFlags extends ConnectionFlags {
   readonly cluster?: string
+  readonly done: boolean
   readonly failed: boolean
   readonly cause?: string
 }
@@ -82,14 +83,21 @@ export function addRenew(program: Command): void {
 }
 
 export function addRelease(program: Command): void {
-  const command = withExamples(program.command('release'), 'holdfast release backup "$token"')
+  const command = withExamples(
+    program.command('release'),
+    'holdfast release backup "$token"',
+    'holdfast release --done invoices "$token"   # after `holdfast acquire --once`',
+  )
     .summary('release a lock by its fencing token')
     .description(
-      'Release a lock. This command is idempotent. To take a lock from a stuck holder, use `holdfast revoke`.',
+      'Release a lock. This command is idempotent. A lock acquired with --once needs --done or --failed. Without either, its run is given up until `holdfast retry-run`, and the exit code is 117. To take a lock from a stuck holder, use `holdfast revoke`.',
     )
     .argument('<name>', 'lock name')
     .argument('<token>', 'fencing token printed by `holdfast acquire`', count({ min: 1 }))
     .argument('[more...]', 'more pairs of name and token, to release in the same request')
+    .addOption(
+      new Option('--done', 'for a lock acquired with --once: mark the run as done').default(false).conflicts('failed'),
+    )
     .option(
       '--failed',
       'for a lock acquired with --once: mark the attempt as failed, so that the next waiter retries the run',
@@ -98,6 +106,8 @@ export function addRelease(program: Command): void {
     .option('--cause <text>', 'with --failed: why the attempt failed, for the history of the job')
     .addOption(clusterOption())
   withCluster(command, (cluster, name: string, token: number, more: readonly string[], flags: ReleaseFlags) => {
+    if (flags.cause !== undefined && !flags.failed)
+      throw new Failure('usage', '--cause requires --failed. Nothing was sent')
     const others = parseGrants(more)
     return others.length === 0
       ? release(cluster, name, token, flags)
@@ -145,7 +155,7 @@ async function acquire(cluster: Cluster, lock: string, flags: AcquireFlags): Pro
         () => locks.map((each) => String(each.token)),
       )
     } catch (error) {
-      // The caller has no token with which to release the lock. A plain release would mark a run as done.
+      // The caller has no token with which to release the lock. A release without an outcome would give a run up.
       const outcome = granted.run === null ? undefined : 'failed'
       const releases = await Promise.allSettled(
         locks.map((grant) => cluster.operations.release({ outcome, ...issuer, ...grant })),
@@ -168,17 +178,28 @@ async function renew(cluster: Cluster, lock: string, token: number, flags: Renew
 }
 
 async function release(cluster: Cluster, lock: string, token: number, flags: ReleaseFlags): Promise<void> {
-  const { failed, cause } = flags
-  if (cause !== undefined && !failed) throw new Failure('usage', '--cause requires --failed. Nothing was sent')
-  const outcome = failed ? 'failed' : undefined
   const issuer = flags.cluster ?? enclosingCluster(lock, token)
-  await cluster.operations.release({ lock, token, cluster: issuer, outcome, cause })
+  const request = { lock, token, cluster: issuer, outcome: outcomeOf(flags), cause: flags.cause }
+  const { isGivenUp } = await cluster.operations.release(request)
+  if (isGivenUp)
+    throw new Failure(
+      'refused',
+      `${printable(lock)} was released without --done or --failed, so its run is given up. ` +
+        'Pass one of them when you release a run. To execute this one again, use `holdfast retry-run`',
+    )
   cluster.output.result({ lock, token, released: true }, () => [])
+}
+
+function outcomeOf({ done, failed }: ReleaseFlags): 'done' | 'failed' | undefined {
+  if (done) return 'done'
+  return failed ? 'failed' : undefined
 }
 
 /** Releases multiple locks in one request. Fails if a token is stale, but still releases the other locks. */
 async function releaseAll(cluster: Cluster, locks: readonly NamedGrant[], flags: ReleaseFlags): Promise<void> {
-  if (flags.failed) throw new Failure('usage', '--failed cannot be used with multiple locks. Nothing was sent')
+  const outcome = outcomeOf(flags)
+  if (outcome !== undefined)
+    throw new Failure('usage', `--${outcome} cannot be used with multiple locks. Nothing was sent`)
   const issuer = flags.cluster ?? locks.flatMap(({ lock, token }) => enclosingCluster(lock, token) ?? [])[0]
   const confirm = await cluster.operations.releaseAll({ locks, cluster: issuer })
   for (const grant of locks) confirm(grant)
