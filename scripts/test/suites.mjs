@@ -104,8 +104,9 @@ export const suites = [
     directory: '',
     needs: [
       linux,
-      ...['tini', 'curl', 'jq', 'python3', 'openssl'].map((name) => debian(name)),
+      ...['tini', 'curl', 'jq', 'python3', 'openssl', 'busybox'].map((name) => debian(name)),
       debian('redis-tools', 'redis-cli'),
+      debian('rust-coreutils', 'coreutils'),
       debian('openssh-client', 'ssh-agent'),
       ...namespaces,
     ],

@@ -1,7 +1,6 @@
 // Runs the shell blocks of the HTTP guide. A test replaces only their addresses, and the steps of the complete program.
 import { once } from 'node:events'
 import type { Test } from 'tap'
-import { withSettings } from '../drill/recipes.ts'
 import { printedCode } from '../support/docs/printed.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { until } from '../support/processes/process-cluster.ts'
@@ -17,9 +16,15 @@ export function blockBelow(heading: string, endpoints: readonly string[]): strin
 
 /** Returns the complete program, with these commands as its steps instead of the printed ones. */
 export function programWith(endpoints: readonly string[], steps: readonly string[]): string {
+  return programEndingWith(endpoints, steps.map((step) => `step ${step}`).join('\n'))
+}
+
+/** Returns the complete program, with these lines instead of the printed steps. */
+export function programEndingWith(endpoints: readonly string[], lines: string): string {
   const program = blockBelow('A complete program', endpoints)
-  const printedSteps = program.slice(program.indexOf('\nstep echo'))
-  return withSettings(program, { [printedSteps]: steps.map((step) => `\nstep ${step}`).join('') })
+  const stepsAt = program.indexOf('\nstep echo')
+  if (stepsAt === -1) throw new Error(`the program in ${page} has no steps`)
+  return `${program.slice(0, stepsAt)}\n${lines}\n`
 }
 
 /** A step that prints `started`, and runs until the test calls `endStep`. */

@@ -29,7 +29,7 @@ t.test('the program keeps its lock for longer than the TTL, although the leader 
   script.endStep()
   await using _rival = await client.acquire('report', { waitMs: 120_000 })
   t.equal(script.output.out, 'started\nlast\n')
-  t.match(await script.ended, { code: 0, err: '' })
+  t.match(await script.ended, { code: 0, err: /^(curl: .*\n)+$/ })
 })
 
 t.test('the program kills a step that would outlast the deadline, and still releases in time', async (t) => {
@@ -59,6 +59,6 @@ t.test('the program starts no further step and fails if no node responds', async
   await script.stepStarted()
   await leader.kill()
   script.endStep()
-  await until('the renewal has failed', async () => script.output.err.startsWith('not renewed: 000 no response'))
+  await until('the renewal has failed', async () => script.output.err.includes('not renewed: 000 no response'))
   t.match(await script.ended, { code: 1, out: /^started\n$/, err: /not released/ })
 })

@@ -45,12 +45,17 @@ async function startProxy(t: Test, endpoint = ''): Promise<FaultProxy> {
 
 const firstBlock = 'Acquire, renew and release a lock'
 const program = 'A complete program'
+/** Curl's messages about the nodes that the program has left. */
+const onlyCurlErrors = /^(curl: .*\n)*$/
 const unused = { holders: [], queueLength: 0 }
 const bothSteps = /^first step, with token (\d+)\nsecond step, with token \1\n$/
 
-t.test('the guide has fewer than 1,300 words', async (t) => {
-  const words = readFileSync(join(root, page), 'utf8').trim().split(/\s+/)
-  t.ok(words.length < 1300, `${words.length} words`)
+t.test('the guide has fewer than 925 words beside its programs', async (t) => {
+  const words = readFileSync(join(root, page), 'utf8')
+    .replaceAll(/```.*?```/gs, '')
+    .trim()
+    .split(/\s+/)
+  t.ok(words.length < 925, `${words.length} words`)
 })
 
 t.test('the first block acquires, renews and releases', async (t) => {
@@ -92,10 +97,14 @@ t.test('the program fails if the lock stays busy, and leaves the queue', async (
   t.match(await inspect(), { holders: [{ token }], queueLength: 0 })
 })
 
-t.test('the program moves on from a dead first node', async (t) => {
+t.test('the program shows the error of a dead first node, and moves on', async (t) => {
   const { endpoints, inspect } = await startCluster(t)
   const dead = `http://127.0.0.1:${await freePort()}`
-  t.match(await startScript(t, blockBelow(program, [dead, ...endpoints])).ended, { code: 0, out: bothSteps, err: '' })
+  t.match(await startScript(t, blockBelow(program, [dead, ...endpoints])).ended, {
+    code: 0,
+    out: bothSteps,
+    err: /^curl: \(7\) /,
+  })
   t.match(await inspect(), unused)
 })
 
@@ -104,7 +113,7 @@ t.test('the program moves on from a hung first node, and finds the grant whose r
   const hung = await startProxy(t, endpoints[0])
   hung.back = { kind: 'cut' }
   const result = await startScript(t, blockBelow(program, [hung.url, ...endpoints])).ended
-  t.match(result, { code: 0, out: bothSteps, err: '' })
+  t.match(result, { code: 0, out: bothSteps, err: onlyCurlErrors })
   t.match(result.out, /token \d{13}000\n/, 'the first token of a cluster is a whole millisecond')
   t.match(await inspect(), unused)
 })
@@ -116,7 +125,7 @@ t.test('the program gets the lock although it waits at a node that is cut off fr
   await until('the script is queued', async () => (await client.inspect('report')).queueLength === 1)
   await using _partition = cutOff()
   await lock.release()
-  t.match(await script.ended, { code: 0, out: bothSteps, err: '' })
+  t.match(await script.ended, { code: 0, out: bothSteps, err: onlyCurlErrors })
   t.match(await client.inspect('report'), unused)
 })
 
@@ -126,7 +135,7 @@ t.test('the program keeps the lock although its node is cut off during a step', 
   await script.stepStarted()
   await using _partition = cutOff()
   script.endStep()
-  t.same(await script.ended, { code: 0, out: 'started\nnext\n', err: '' })
+  t.match(await script.ended, { code: 0, out: /^started\nnext\n$/, err: onlyCurlErrors })
 })
 
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const)
@@ -183,6 +192,14 @@ t.test('the program starts no step if the machine was suspended while a renewal 
   t.match(await startScript(t, `${suspension}\n${printed}`).ended, { code: 1, out: '', err: /^deadline passed/ })
 })
 
+t.test('the program starts again with a new ID if the grant of its request has already ended', async (t) => {
+  const { endpoints } = await startCluster(t)
+  const earlierGrant = `call $(($(now) + 30000)) POST acquire "{\\"requestId\\":\\"$id\\",\\"ttlMs\\":30000}"
+    call $(($(now) + 30000)) POST release "$(jq '{token}' <<<"$body")"`
+  const printed = withSettings(blockBelow(program, endpoints), { 'trap cancel EXIT': earlierGrant })
+  t.match(await startScript(t, `set -x\n${printed}`).ended, { code: 0, out: bothSteps, err: /status=409/ })
+})
+
 t.test('the program leaves the same token of another cluster alone', async (t) => {
   const own = await startCluster(t)
   const other = await startCluster(t)
@@ -193,7 +210,7 @@ t.test('the program leaves the same token of another cluster alone', async (t) =
   t.match(await own.inspect(), { holders: [{ token }] })
   await first.close()
   script.endStep()
-  t.match(await script.ended, { code: 0, err: '' })
+  t.match(await script.ended, { code: 0, err: onlyCurlErrors })
   t.match(await own.inspect(), unused)
   t.match(await other.inspect(), { holders: [{ token }] })
 })
