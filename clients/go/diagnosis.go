@@ -50,7 +50,7 @@ func explainGateway(status int, content []byte, prefix, path string) error {
 }
 
 // checkResponseName rejects a response about another lock, job or group than the
-// requested one. Nodes before release 1.0.0 do not name the group.
+// requested one.
 func checkResponseName(resp *response, requested string) error {
 	name := cmp.Or(resp.Lock, resp.Job, resp.Group)
 	if requested == "" || name == "" || name == requested {

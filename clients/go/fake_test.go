@@ -32,7 +32,6 @@ type fakeCluster struct {
 
 type fakeState struct {
 	id, members, leader string
-	isOldRelease        bool // ignores the cluster of a request, and sends no renewInMs
 	sendsHints          bool // precedes each response with an informational one
 	tls                 *tls.Config
 	suspended           time.Duration
@@ -187,7 +186,7 @@ func (f *fakeCluster) respond(req *http.Request, r fakeRequest) (status int, bod
 			return status, body
 		}
 	}
-	if cluster := req.Header.Get("Holdfast-Cluster"); cluster != "" && cluster != s.id && !s.isOldRelease {
+	if cluster := req.Header.Get("Holdfast-Cluster"); cluster != "" && cluster != s.id {
 		return http.StatusMisdirectedRequest, problem("wrong_cluster", "")
 	}
 	for req.Context().Err() == nil {
@@ -231,7 +230,7 @@ func (s *fakeState) execute(r fakeRequest, waited time.Duration) (int, object) {
 	}
 	s.expiry = time.Now().Add(s.ttl)
 	body["validForMs"] = toMillis(waited + s.ttl)
-	if !s.isOldRelease && r.apiVersion == "7" {
+	if r.apiVersion == "7" {
 		body["renewInMs"] = toMillis(waited + s.ttl/4)
 	}
 	return http.StatusOK, body

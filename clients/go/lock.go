@@ -277,7 +277,7 @@ func (l *Lock) finish(workErr error) error {
 
 	// Leases do not run during an outage, so a grant that the client has given up may
 	// still exist. It would block the lock for another TTL.
-	if isFirst && loss != nil && loss.EndedBy == "" && l.grant.isBound {
+	if isFirst && loss != nil && loss.EndedBy == "" && l.grant.isBound() {
 		c := l.client
 		if err := c.addPending(); err == nil {
 			c.cleanups.Go(func() { _ = l.releaseInBackground() }) // The loss is the result.
@@ -365,7 +365,7 @@ func (l *Lock) settle() {
 func (l *Lock) releaseInBackground() error {
 	c, release := l.client, l.grant.call("release", l.outcome)
 	release.priority = background
-	if !l.grant.isBound {
+	if !l.grant.isBound() {
 		// Later on, the token may belong to a holder in a rebuilt cluster.
 		_, err := c.callWithin(c.running, l.grant.lease.deadline.Sub(c.now()), release)
 		return err

@@ -15,19 +15,16 @@ import (
 )
 
 func TestRenewalSchedule(t *testing.T) {
-	// The fake asks for a renewal after a quarter of the TTL. Without that, the client waits for a third.
-	for isOldRelease, want := range map[bool]int{false: 8, true: 6} {
-		simulate(t, func(t *testing.T, f *fakeCluster) {
-			f.change(func(s *fakeState) { s.isOldRelease = isOldRelease })
-			lock := acquire(t, f.client(Config{}, "a"))
-			time.Sleep(61 * time.Second)
-			wantEqual(t, "renewals", len(f.received("renew")), want)
-			wantErr(t, lock.Release(), nil)
-			wantErr(t, lock.Release(), nil)
-			wantErr(t, lock.Err(), ErrReleased)
-			wantEqual(t, "releases", len(f.received("release")), 1)
-		})
-	}
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		lock := acquire(t, f.client(Config{}, "a"))
+		time.Sleep(61 * time.Second)
+		// The fake asks for a renewal after a quarter of the TTL.
+		wantEqual(t, "renewals", len(f.received("renew")), 8)
+		wantErr(t, lock.Release(), nil)
+		wantErr(t, lock.Release(), nil)
+		wantErr(t, lock.Err(), ErrReleased)
+		wantEqual(t, "releases", len(f.received("release")), 1)
+	})
 }
 
 func TestWorkStopsBeforeTheLeaseEnds(t *testing.T) {
@@ -347,24 +344,20 @@ func TestReleaseOutlastsAnOutage(t *testing.T) {
 }
 
 func TestLostLockIsReleasedAfterItsWork(t *testing.T) {
-	// An old release would not reject the call if the cluster had been replaced meanwhile.
-	for _, isOldRelease := range []bool{false, true} {
-		simulate(t, func(t *testing.T, f *fakeCluster) {
-			f.change(func(s *fakeState) { s.isOldRelease = isOldRelease })
-			lock := acquire(t, f.client(Config{}, "a"))
-			f.fail(http.StatusServiceUnavailable, "no_leader", always)
-			f.change(func(s *fakeState) { s.expiry = time.Now().Add(time.Hour) }) // Leases do not run during an outage.
-			time.Sleep(time.Minute)
-			wantEqual(t, "releases while the work may run", len(f.received("release")), 0)
-			began := time.Now()
-			wantErr(t, lock.Release(), ErrLost)
-			wantEqual(t, "wait", time.Since(began), 0)
-			time.Sleep(time.Minute)
-			f.heal()
-			time.Sleep(2 * time.Second)
-			wantEqual(t, "held", f.isHeld(), isOldRelease)
-		})
-	}
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		lock := acquire(t, f.client(Config{}, "a"))
+		f.fail(http.StatusServiceUnavailable, "no_leader", always)
+		f.change(func(s *fakeState) { s.expiry = time.Now().Add(time.Hour) }) // Leases do not run during an outage.
+		time.Sleep(time.Minute)
+		wantEqual(t, "releases while the work may run", len(f.received("release")), 0)
+		began := time.Now()
+		wantErr(t, lock.Release(), ErrLost)
+		wantEqual(t, "wait", time.Since(began), 0)
+		time.Sleep(time.Minute)
+		f.heal()
+		time.Sleep(2 * time.Second)
+		wantEqual(t, "held", f.isHeld(), false)
+	})
 }
 
 func TestShutdownDuringAnOutage(t *testing.T) {

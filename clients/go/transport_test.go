@@ -706,17 +706,15 @@ func TestHolderOutlivesItsConfiguredNode(t *testing.T) {
 }
 
 func TestReplacedCluster(t *testing.T) {
-	for _, isOldRelease := range []bool{false, true} {
-		simulate(t, func(t *testing.T, f *fakeCluster) {
-			c := f.client(Config{}, "a")
-			lock := acquire(t, c)
-			// The same token holds the lock in the new cluster.
-			f.change(func(s *fakeState) { s.id, s.isOldRelease = "second", isOldRelease })
-			wantErr(t, lock.Release(), ErrLost)
-			wantEqual(t, "the other holder keeps its lock", f.isHeld(), !isOldRelease)
-			wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
-		})
-	}
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		lock := acquire(t, c)
+		// The same token holds the lock in the new cluster.
+		f.change(func(s *fakeState) { s.id = "second" })
+		wantErr(t, lock.Release(), ErrLost)
+		wantEqual(t, "the other holder keeps its lock", f.isHeld(), true)
+		wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
+	})
 }
 
 func TestKeyRotation(t *testing.T) {

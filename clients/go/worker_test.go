@@ -158,25 +158,22 @@ func forBothWorkers(t *testing.T, test func(t *testing.T, w *scriptedWorker, act
 	}
 }
 
-func TestWorkerNamesTheReleaseThatOlderNodesNeed(t *testing.T) {
+func TestWorkerEndsIfAGatewayHasNeverServedItsPath(t *testing.T) {
 	forBothWorkers(t, func(t *testing.T, w *scriptedWorker, action string, start func(*Client, ...Option) <-chan error) {
 		w.respondWith(http.StatusNotFound, "not_found", func(r fakeRequest) bool { return r.action == action })
-		err := <-start(w.client(Config{}, "a", "b"))
-		wantErr(t, err, errors.ErrUnsupported)
-		wantText(t, err.Error(), "0.7.0")
+		wantEqual(t, "code", asAPIError(<-start(w.client(Config{}, "a"))).Code, "not_found")
 	})
 }
 
-func TestWorkerSkipsAnOlderNodeAndOutlastsARollback(t *testing.T) {
+func TestRunningWorkerOutlastsAGatewayThatChangesItsPath(t *testing.T) {
 	forBothWorkers(t, func(t *testing.T, w *scriptedWorker, action string, start func(*Client, ...Option) <-chan error) {
-		w.respondWith(http.StatusNotFound, "not_found", func(r fakeRequest) bool { return r.action == action && r.node == "a" })
-		ended := start(w.client(Config{}, "a", "b"))
+		ended := start(w.client(Config{}, "a"))
 		advance(time.Minute)
 		w.wantErrs()
 
 		w.respondWith(http.StatusNotFound, "not_found", func(r fakeRequest) bool { return r.action == action })
 		advance(time.Minute)
-		wantErr(t, w.errs.all()[0], errors.ErrUnsupported)
+		wantEqual(t, "code", asAPIError(w.errs.all()[0]).Code, "not_found")
 		w.stop()
 		wantErr(t, <-ended, context.Canceled)
 	})

@@ -223,7 +223,7 @@ class Client:
         is_problem = isinstance(response, dict) and str(response.get("type")).startswith("urn:holdfast:error:")
         if not (is_problem or (isinstance(response, dict) and status in (200, 202))):
             raise ValueError(f"the response with status {status} is not from a Holdfast node")
-        # Nodes before release 0.6.0 ignore the request header, and some proxies strip the response header.
+        # A proxy may strip the header of the request or that of the response.
         if response.get("code") == "wrong_cluster" or (cluster and responder and responder != cluster):
             raise ValueError(f"it belongs to another cluster than {cluster}")
         return status, response, responder
@@ -271,7 +271,7 @@ class Lock:
 
     def _extend(self, response):
         self._deadline = min(self._hold_limit, response.sent_at + response.body["validForMs"] / 1000)
-        self._renew_at = response.sent_at + response.body.get("renewInMs", self._ttl * 1000 / 3) / 1000
+        self._renew_at = response.sent_at + response.body["renewInMs"] / 1000
 
     def _keep_alive(self):
         failures = 0

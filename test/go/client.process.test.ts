@@ -1,6 +1,5 @@
 // Lints the Go client, and runs its own tests and a few short conformance cells. The release tier runs all cells.
 import t from 'tap'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runConnectionCases, shortSelection } from '../conformance/external/connections/driver.ts'
 import { runMatrix, startTestbed } from '../conformance/external/driver.ts'
@@ -8,7 +7,7 @@ import type { Plan } from '../conformance/external/driver.ts'
 import { startSecureNode } from '../python/secure-node.ts'
 import { root } from '../support/compiled.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { build, buildAdapter, editedFiles, moduleDirectory, run } from './go.ts'
+import { buildAdapter, editedFiles, moduleDirectory, run } from './go.ts'
 import { mutants } from './mutants.ts'
 
 // With empty caches, Go first compiles the standard library.
@@ -39,13 +38,6 @@ t.test('the client passes the cells that wait for no lease, and a few connection
   const subject = { name: 'Go', command: await buildAdapter(t), needsReadableCa: true }
   await runMatrix(t, testbed, { ...subject, select })
   await runConnectionCases(t, testbed, { ...subject, select: shortSelection })
-})
-
-t.test('a program written for release 0.6.0 compiles, and prints what it printed then', { ...options }, async (t) => {
-  const read = (name: string) => readFileSync(join(root, 'test/go/released', name), 'utf8')
-  const directory = join(moduleDirectory, 'internal/adapter')
-  const program = await build(t, directory, { [join(directory, 'main.go')]: read('main.go') })
-  t.equal(await run([program], root, { ...node.env, HOLDFAST_KEY: node.key }), read('output.txt'))
 })
 
 t.test('every mutant still applies', async (t) => {

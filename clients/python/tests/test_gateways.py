@@ -10,7 +10,7 @@ import pytest
 
 import holdfast
 from holdfast._transport import _pause
-from support.waiting import TIMEOUT, in_thread, until, wait_for_heartbeat
+from support.waiting import TIMEOUT, in_thread, until
 
 
 @pytest.mark.parametrize(
@@ -110,24 +110,6 @@ def test_the_error_names_a_proxy_that_decodes_the_slash_in_a_name(serve, url):
     client = holdfast.Client(serve(decode).url, timeout=600)
     with client, pytest.raises(holdfast.HoldfastError, match=r"^not_found.*proxy or gateway may have decoded the %2F"):
         client.acquire("a/b")
-
-
-def test_a_worker_leaves_a_connection_that_a_load_balancer_has_routed_to_an_older_node(serve, url, name):
-    older = set()
-    errors = []
-
-    def route(request):
-        if request.connection in older:
-            request.path = request.path.replace("/heartbeat", "/unknown")
-        request.forward(url)
-
-    gateway = serve(route)
-    with holdfast.Client(gateway.url, ttl=600, timeout=600) as client:
-        running = client.partitions(name, 1, lambda lock: lock.lost.wait(), on_error=errors.append)
-        older.update(gateway.connections)
-        until(lambda: errors)
-        wait_for_heartbeat(running)
-    assert errors[0].code == "not_found"
 
 
 @pytest.mark.parametrize(

@@ -24,8 +24,7 @@ def rejection(detail):
 
 
 TIMEOUTS = {
-    "node 1.0.0": rejection("the request took too long to arrive"),
-    "older node": rejection("the request did not arrive in time"),
+    "node": rejection("the request took too long to arrive"),
     "proxy": response(408),
 }
 REJECTIONS = {"rejection": rejection("go away"), "proxy's 400": response(400)}

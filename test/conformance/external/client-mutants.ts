@@ -54,7 +54,6 @@ const onWaitForLoss = (python: string): [string, string] => [
   `        if timeout is None:\n            ${python}\n${waitForLoss}`,
 ]
 const isRejection = 'elif status is not None and 400 <= status < 500:'
-const readsRenewIn = 'response.body.get("renewInMs", self._ttl * 1000 / 3)'
 
 export const clientMutants: readonly ClientMutant[] = [
   mutant('counts a deadline from the arrival of the response', 'late response before an outage', [
@@ -181,7 +180,7 @@ export const clientMutants: readonly ClientMutant[] = [
     ['                self.check()\n', '                self._stopped.clear()\n'],
   ),
   ofExample('renews whenever less than two thirds of the TTL are left', 'renewals under a maximum hold time', [
-    `response.sent_at + ${readsRenewIn} / 1000`,
+    'response.sent_at + response.body["renewInMs"] / 1000',
     'max(self._deadline - self._ttl * 2 / 3, now() + 0.05)',
   ]),
   ofExample(
@@ -225,10 +224,6 @@ export const clientMutants: readonly ClientMutant[] = [
   ofExample('truncates tokens to 32 bits', 'tokens above 32 bits', [
     'grant.body["token"]',
     'grant.body["token"] % 2**32',
-  ]),
-  ofExample('needs a field that older nodes omit', 'node of another release', [
-    readsRenewIn,
-    'response.body["renewInMs"]',
   ]),
   ofExample('ignores the cluster of a response', 'replaced cluster', [
     ' or (cluster and responder and responder != cluster)',

@@ -49,7 +49,6 @@ const subjects = [
     select: cellsOf(
       'partitions: outage',
       'partitions: work keeps failing',
-      'partitions: older node',
       'schedule: grant of a superseded run',
       'schedule: start during an outage',
     ),

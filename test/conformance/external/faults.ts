@@ -386,12 +386,10 @@ const responses = {
     },
   },
 
-  'node of another release': {
+  'node of a later release': {
     async play(cell) {
-      cell.link.gateway.editResponse = (key, value) => {
-        if (key === 'renewInMs') return undefined
-        return typeof value === 'object' && value !== null && 'token' in value ? { addedLater: [{}], ...value } : value
-      }
+      cell.link.gateway.editResponse = (_key, value) =>
+        typeof value === 'object' && value !== null && 'token' in value ? { addedLater: [{}], ...value } : value
       await cell.hold()
       await cell.keepFor(ttlMs + 1000)
     },
@@ -541,7 +539,7 @@ async function fillPool(cell: Cell): Promise<void> {
 async function moveToForeignCluster(cell: Cell): Promise<void> {
   await cell.hold()
   for (const other of cell.links.slice(1)) other.state = 'cut'
-  moveTo(cell.link, 'foreign and old')
+  moveTo(cell.link, 'foreign and unchecked')
   await cell.expectLoss({ before: Math.max(...cell.links.map(({ gateway }) => gateway.deadline)) })
 }
 

@@ -56,10 +56,10 @@ export class Gateway {
   /** The addresses of the cluster as the client sees it. The first is the leader's. */
   members: readonly string[] = []
   /**
-   * A foreign node belongs to another cluster, in which the same tokens happen to hold the same locks. An old one
-   * ignores the cluster that a request names, as nodes before release 0.6.0 do.
+   * A foreign node belongs to another cluster, in which the same tokens happen to hold the same locks. An
+   * unchecked one ignores the cluster that a request names, as it does behind a proxy that strips that header.
    */
-  identity: 'own' | 'foreign' | 'foreign and old' = 'own'
+  identity: 'own' | 'foreign' | 'foreign and unchecked' = 'own'
   allowsMultiplexing = true
   intercept: (call: Call) => Reply | undefined = () => undefined
   editRequest = unchanged

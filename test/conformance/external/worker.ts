@@ -6,7 +6,6 @@ import type { Channel } from './adapter-process.ts'
 import type { Cell } from './cell.ts'
 import type { Fault } from './faults.ts'
 import { problem } from './gateway.ts'
-import type { Gateway } from './gateway.ts'
 import type { Start, WorkerReports } from './protocol.ts'
 
 type Kind = keyof WorkerReports
@@ -86,10 +85,6 @@ export class Worker {
   }
 }
 
-/** Responds to the workers' calls as a node of release 0.6.0 does. */
-const asOlderNode: Gateway['intercept'] = ({ verb }) =>
-  verb === 'next' || verb === 'heartbeat' ? problem(404, 'not_found') : undefined
-
 /** The cells that both recipes have. With `options`, the work starts at once. */
 export function commonCells(options: Partial<Start>) {
   return {
@@ -100,44 +95,6 @@ export function commonCells(options: Partial<Start>) {
         await worker.next('error', { code: 'forbidden' })
         cell.link.gateway.intercept = () => undefined
         await worker.next('started')
-        await worker.leave()
-      },
-    },
-
-    'older node': {
-      async play(cell) {
-        cell.link.gateway.intercept = asOlderNode
-        const worker = Worker.start(cell, options)
-        assert.match(String((await worker.next('settled')).message), /0\.7\.0/, 'the error names the release')
-      },
-    },
-
-    'one of two nodes is older': {
-      needs: ['endpoints'],
-      async play(cell) {
-        let first: Gateway | null = null
-        for (const { gateway } of cell.links)
-          gateway.intercept = (call) => {
-            const reply = asOlderNode(call)
-            return reply !== undefined && (first ??= gateway) === gateway ? reply : undefined
-          }
-        const worker = Worker.start(cell, options)
-        await worker.next('started')
-        worker.assertNoErrors()
-        await worker.leave()
-      },
-    },
-
-    'rollback of the nodes': {
-      async play(cell) {
-        const worker = Worker.start(cell, options)
-        await worker.next('started')
-        cell.link.gateway.intercept = asOlderNode
-        await worker.until('an error names the release', () =>
-          worker.all('error').some(({ message }) => message.includes('0.7.0')),
-        )
-        cell.link.gateway.intercept = () => undefined
-        assert.deepEqual(worker.all('settled'), [], 'a worker that has run outlasts a rollback')
         await worker.leave()
       },
     },

@@ -199,7 +199,6 @@ class LockProtocol:
 
     def _extend(self, response: Response) -> None:
         self._request.extend(deadline_in(response))
-        # This is the rule behind `renewInMs`, which older nodes omit.
         # Near the maximum hold time a renewal no longer moves the deadline, and the next one would be due at once.
         ttl = self._lease.ttl
         self._renew_at = max(self._lease.deadline - ttl * 2 / 3, response.sent_at + ttl / 6)

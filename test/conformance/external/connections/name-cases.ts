@@ -51,11 +51,6 @@ export const nameCases = {
     await reportsChangedName(scene, partitions)
     await untilRequestsRemain(scene, 0)
   },
-  async 'sees no changed name in a heartbeat response without a group'(scene: Scene): Promise<void> {
-    scene.gateway.forwardsUpgrades = false
-    scene.gateway.editResponse = (body) => ('askInMs' in body ? { ...body, group: undefined } : body)
-    await scene.acquire(partitions)
-  },
   async 'sees no changed name in reserved characters or other alphabets'(scene: Scene): Promise<void> {
     scene.gateway.forwardsUpgrades = false
     for (const options of [{ recipe: 'withLock' } as const, partitions, schedule])

@@ -9,7 +9,6 @@ import { createServer as createTcpServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
 import { pipeline } from 'node:stream'
 import type { Duplex, Readable } from 'node:stream'
-import { json } from 'node:stream/consumers'
 import { setTimeout } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
 import type { CertificateWithKey } from '../../../../src/tls/generate-certificates.ts'
@@ -44,8 +43,6 @@ export class TlsGateway {
   responseDelayMs = 0
   /** Whether a request for this path gets no response. */
   ignores = (_path: string): boolean => false
-  /** Converts the body of each JSON response, unless it is null. */
-  editResponse: ((body: object) => object) | null = null
 
   /** Returns raw bytes with which the connection ends instead of getting a response, or null. */
   intercept = (_socket: Socket): string | null => null
@@ -139,14 +136,7 @@ export class TlsGateway {
     const [reply] = (await once(outgoing, 'response')) as [IncomingMessage]
     if (this.responseDelayMs > 0) await setTimeout(this.responseDelayMs)
     if (response.destroyed) return void reply.destroy()
-    const status = reply.statusCode ?? 502
-    const headers = this.#advertise(reply.headers)
-    if (this.editResponse !== null && headers['content-type']?.startsWith('application/json') === true) {
-      const body = JSON.stringify(this.editResponse((await json(reply)) as object))
-      response.writeHead(status, { ...headers, 'content-length': Buffer.byteLength(body) }).end(body)
-      return
-    }
-    response.writeHead(status, headers)
+    response.writeHead(reply.statusCode ?? 502, this.#advertise(reply.headers))
     pipeline(reply, response, () => {})
     watch(reply)
   }

@@ -21,11 +21,8 @@ record GrantedLock(String name, long token, Mode mode, Response response, Validi
     return request("renew", new Json()).priority(Priority.RENEWAL);
   }
 
-  /**
-   * Returns whether another cluster would reject such a request. That check came with {@code
-   * renewInMs}.
-   */
+  /** Returns whether another cluster would reject such a request. */
   boolean isBoundToCluster() {
-    return !response.cluster().isEmpty() && response.body().has("renewInMs");
+    return !response.cluster().isEmpty();
   }
 }
