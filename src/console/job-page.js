@@ -14,11 +14,13 @@ import { table } from './table.js'
 /** @import { Caller, Job, Run } from './responses.d.ts' */
 /** @typedef {((run: string | null) => void) | null} OnStart Takes the run to retry, or null for an extra run. */
 
+const runsShown = 100
+
 /** @param {{ query: URLSearchParams, caller: Caller }} props */
 export function JobPage({ query, caller }) {
   const name = query.get('name') ?? ''
   /** @type {import('./live.js').Live<Job>} */
-  const live = useLive((read) => read(`v1/jobs/${encodeURIComponent(name)}`), [name])
+  const live = useLive((read) => readJob(read, name), [name])
   const { waiting = 0, schedule, pause, withheldBy } = live.data ?? {}
   const isRunning = live.data?.runs[0]?.state === 'running'
   const [chosen, choose] = useState(/** @type {{ run: string | null } | null} */ (null))
@@ -39,6 +41,24 @@ export function JobPage({ query, caller }) {
     ${failureCard(live.data?.runs ?? [])}
     ${chosen && html`<${StartRun} job=${name} run=${chosen.run} isScheduled=${Boolean(schedule)} isPaused=${pause !== undefined} onClose=${() => choose(null)} />`}
   `
+}
+
+/**
+ * Follows the cursor, because a page of runs with many failures ends early.
+ * @param {import('./live.js').Read} read
+ * @param {string} name
+ * @returns {Promise<Job>}
+ */
+async function readJob(read, name) {
+  const path = `v1/jobs/${encodeURIComponent(name)}`
+  const job = await read(path)
+  let { runs, cursor } = job
+  while (cursor && runs.length < runsShown) {
+    const next = await read(path, { cursor, limit: runsShown - runs.length })
+    runs = [...runs, ...next.runs]
+    cursor = next.cursor
+  }
+  return { ...job, runs, cursor }
 }
 
 /**

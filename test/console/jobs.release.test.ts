@@ -57,3 +57,22 @@ t.test(
     t.same(await column(page, 'Jobs', 7), ['', shown[0]])
   },
 )
+
+t.test('the page of a job shows its 100 most recent runs, even if their failures fill more than a page', async (t) => {
+  const browser = await launch()
+  t.teardown(() => browser.close())
+  const cluster = await TestCluster.start({ nodes: 1 })
+  t.teardown(() => cluster.stop())
+  const [url = ''] = cluster.endpoints
+  const label = '€'.repeat(256)
+  const runs = Array.from({ length: 110 }, (_, index) => `run-${index}`)
+  for (const once of runs)
+    for (let attempt = 0; attempt < 7; attempt++) {
+      const token = await take(url, 'flaky', { once, owner: label, maxAttempts: 7 })
+      await post(url, 'flaky', 'release', { token, outcome: 'failed', cause: label })
+    }
+
+  const page = await open(t, browser, url)
+  await visit(page, { place: 'job?name=flaky', heading: 'flaky' })
+  t.same(await column(page, 'Runs', 1), runs.toReversed().slice(0, 100))
+})

@@ -7,6 +7,7 @@ import { startOneMember } from '../../support/http/one-member.ts'
 const member = await startOneMember()
 const { app } = member
 t.teardown(() => member[Symbol.asyncDispose]())
+const url = await app.listen({ host: '127.0.0.1', port: 0 })
 
 const ttlMs = 3_600_000
 const metadata = { text: 'é'.repeat(2000) }
@@ -33,7 +34,6 @@ t.test('locks, also in folders and through the client', async (t) => {
     await Promise.all(Array.from({ length: 10 }, () => acquire(app, name, { mode: 'shared', ttlMs, metadata })))
   t.same(await readAll('/v1/locks?prefix=big/&', { locks: 'lock' }), { rows: names, isPaged: true })
 
-  const url = await app.listen({ host: '127.0.0.1', port: 0 })
   await using client = new LockClient({ endpoints: [url], followLeader: false })
   const listed: string[] = []
   for await (const { lock } of client.listLocks('big/')) listed.push(lock)
@@ -77,4 +77,22 @@ t.test('jobs, and the runs of a job', async (t) => {
   const runs = namesOf('run-', 800)
   for (const run of runs) await fail('nightly', run)
   t.same(await readAll('/v1/jobs/nightly?', { runs: 'name' }), { rows: runs.toReversed(), isPaged: true })
+})
+
+t.test('the client lists the 100 most recent runs, even if their failures fill more than a page', async (t) => {
+  const label = '€'.repeat(256)
+  const runs = namesOf('run-', 110)
+  for (const once of runs)
+    for (let attempt = 0; attempt < 7; attempt++) {
+      const token = tokenOf(await acquire(app, 'flaky', { once, ttlMs, owner: label, maxAttempts: 7, keep: true }))
+      await post(app, lockPath('flaky', 'release'), { token, outcome: 'failed', cause: label })
+    }
+  t.ok(Object((await get(app, '/v1/jobs/flaky')).body)['runs'].length < 100, 'the first page ends early')
+
+  await using client = new LockClient({ endpoints: [url], followLeader: false })
+  const listed = await client.runs('flaky')
+  t.same(
+    listed.map(({ name }) => name),
+    runs.toReversed().slice(0, 100),
+  )
 })
