@@ -29,6 +29,8 @@ updates:
         versions: ['>=5']
       - dependency-name: kysely
         versions: ['>=0.29']
+      - dependency-name: undici
+        versions: ['>=8']
       - dependency-name: light-my-request
       - dependency-name: '@fastify/static'
 
