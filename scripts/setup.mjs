@@ -2,26 +2,46 @@
 // wait for each other. With --no-compile it only installs. A build that is up to date is not written to, so it may be
 // read-only.
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { existsSync, openSync, readdirSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isInstalled } from './installed.mjs'
 import { bundlePrograms } from './pack/program-bundles.mjs'
 import { exitCodeOf } from './programs.mjs'
-import { acquireSetupLock } from './setup-lock.mjs'
 import { isWritable } from './writable.mjs'
 
 const compilerState = 'build/tsconfig.tsbuildinfo'
+const quietWaitMs = 2000
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 const isReadOnly = !isWritable(existsSync('build') ? 'build' : '.')
 if (isReadOnly) process.on('exit', explainReadOnlyFailure)
 
-await acquireSetupLock()
+lockCheckout()
 // These handlers run only after the current program has ended, so the lock is not released while that still writes.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
 if (!isInstalled()) install()
 if (!process.argv.includes('--no-compile')) await compile()
+
+/**
+ * Takes the kernel's lock on this directory, which ends with the process even if that is killed. Node.js has no `flock`,
+ * and a package cannot help before the packages are installed.
+ */
+function lockCheckout() {
+  if (process.platform === 'darwin') {
+    const O_EXLOCK = 0x20
+    openSync('.', O_EXLOCK)
+    return
+  }
+  // The lock belongs to the open directory, which this process keeps after the program has exited.
+  const stdio = ['ignore', 'ignore', 'inherit', openSync('.')]
+  let result = spawnSync('flock', ['3'], { stdio, timeout: quietWaitMs })
+  if (result.error?.code === 'ETIMEDOUT') {
+    say('waiting for another build in this directory to finish')
+    result = spawnSync('flock', ['3'], { stdio })
+  }
+  if (exitCodeOf('flock', result) !== 0) say('building without a lock, so start no other build in this directory')
+}
 
 function install() {
   say('installing packages (only the first time; this can take minutes)')

@@ -1,6 +1,6 @@
 // Tests how scripts/setup.mjs installs packages and excludes other builds, in a checkout with one local package.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -10,23 +10,22 @@ import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { node } from './run-node.ts'
 
-const acquire = "await (await import('./scripts/setup-lock.mjs')).acquireSetupLock()"
-
 function createCheckout(t: Test) {
   const cwd = temporaryDirectory(t)
-  // This path is too long for a Unix socket.
-  const TMPDIR = join(cwd, 'temporary'.repeat(15))
-  mkdirSync(TMPDIR)
   cpSync(join(root, 'scripts'), join(cwd, 'scripts'), { recursive: true, dereference: true })
-  const env = { PATH: process.env['PATH'], HOME: cwd, TMPDIR, npm_config_offline: 'true' }
+  const env = { PATH: process.env['PATH'], HOME: cwd, npm_config_offline: 'true' }
   const setUp = (variables = {}) =>
     spawnSync(process.execPath, ['scripts/setup.mjs', '--no-compile'], {
       cwd,
       env: { ...env, ...variables },
       encoding: 'utf8',
     })
-  function start(...args: string[]): RunningProcess {
-    const child = spawnForTest(process.execPath, args, { cwd, env })
+  /** Starts a setup in which this shell script stands for npm. */
+  function start(npm: string): RunningProcess {
+    const programs = temporaryDirectory(t)
+    writeFileSync(join(programs, 'npm'), `#!/bin/sh\n${npm}\n`, { mode: 0o755 })
+    const PATH = `${programs}:${env.PATH}`
+    const child = spawnForTest(process.execPath, ['scripts/setup.mjs', '--no-compile'], { cwd, env: { ...env, PATH } })
     t.teardown(() => child.kill('SIGKILL'))
     return new RunningProcess(child)
   }
@@ -79,48 +78,27 @@ t.test('the runner names a program that cannot start, and goes on', async (t) =>
   t.match(stdout, /0 passed, 2 failed/)
 })
 
-t.test('builds wait for a running build, and run one at a time once it is killed', async (t) => {
-  const { cwd, env, start } = createCheckout(t)
-  markAsInstalled(cwd)
-  const startWithLock = (code: string) => start('--input-type=module', '-e', `${acquire}; ${code}`)
-  const block = (ms: number) => `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${ms})`
-  const first = startWithLock(`console.log('building'); ${block(Infinity)}`)
-  await first.waitForOutput('building')
-  // `mkdirSync` fails if another build is between these calls.
-  const build = `const fs = await import('node:fs'); fs.mkdirSync('busy'); ${block(50)}; fs.rmdirSync('busy')`
-  const others = Array.from({ length: 3 }, () => startWithLock(build))
-  others.push(start('scripts/setup.mjs', '--no-compile'))
+// On macOS, a build waits without a message, and needs no program for its lock.
+const skip = process.platform === 'darwin' && 'it needs the program flock'
+
+t.test('builds wait for a running build, and run one at a time once it is killed', { skip }, async (t) => {
+  const { start } = createCheckout(t)
+  const first = start('echo building >&2; while kill -0 $PPID; do sleep 0.1; done')
+  await first.waitForError('building')
+  // `mkdir` fails if another build is between these commands.
+  const others = Array.from({ length: 3 }, () => start('mkdir busy && sleep 0.05 && rmdir busy'))
   for (const other of others) await other.waitForError('waiting for another build')
   t.notOk(others.some(({ hasEnded }) => hasEnded))
   first.signal('SIGKILL')
   for (const other of others) t.match(await other.ended, { code: 0 })
-  t.same(readdirSync(env.TMPDIR), [])
 })
 
-t.test('the build warns and continues if the temporary directory cannot hold its lock', async (t) => {
-  const { cwd, env } = createCheckout(t)
+t.test('the build warns and continues if it cannot lock the checkout', { skip }, async (t) => {
+  const { cwd, setUp } = createCheckout(t)
   markAsInstalled(cwd)
-  // Without these capabilities, permissions also apply to root.
-  const launcher = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override,-dac_read_search'] : []
-  const command = [...launcher, process.execPath, 'scripts/setup.mjs', '--no-compile']
-  for (const [problem, mode] of Object.entries({ 'it cannot be listed': 0o333, 'no socket can be created': 0o555 })) {
-    chmodSync(env.TMPDIR, mode)
-    const result = spawnSync('env', command, { cwd, env, encoding: 'utf8' })
-    chmodSync(env.TMPDIR, 0o755)
-    t.match(result, { status: 0, stderr: /^building without a lock.*EACCES.*TMPDIR/s }, problem)
-    t.same(readdirSync(env.TMPDIR), [])
-  }
-})
-
-t.test('the build warns and continues if it cannot tell whether another build is running', async (t) => {
-  const { cwd, env, start } = createCheckout(t)
-  markAsInstalled(cwd)
-  const printSocket = "console.log((await import('node:fs')).readdirSync(process.env.TMPDIR)[0])"
-  const earlier = await start('--input-type=module', '-e', `${acquire}; ${printSocket}`).ended
-  const socket = earlier.out.trim()
-  // A sandbox fails the connection with EPERM. A link to itself gives another unexpected error, without privileges.
-  symlinkSync(socket, join(env.TMPDIR, socket))
-  const { ended } = start('scripts/setup.mjs', '--no-compile')
-  t.match(await ended, { code: 0, err: /building without a lock.*ELOOP/ })
-  t.same(readdirSync(env.TMPDIR), [socket])
+  t.match(setUp(), { status: 0, stderr: /^$/ })
+  t.match(setUp({ PATH: cwd }), {
+    status: 0,
+    stderr: /^cannot run flock: it is not installed.*\nbuilding without a lock/,
+  })
 })
