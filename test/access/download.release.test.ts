@@ -70,25 +70,32 @@ async function downloads(...cases: readonly (readonly [host: string, variables: 
   return stdout.trim().split('\n')
 }
 
-t.test(
-  'keys come through the proxy, and directly if it is excluded, fails, hangs or serves its own page',
-  async (t) => {
-    const HTTPS_PROXY = `http://user:s%40cret@${proxy}`
-    const wrongPassword = { HTTPS_PROXY: `user:wrong@${proxy}` }
-    const results = await downloads(
-      [blocked, { HTTPS_PROXY }],
-      [blocked, { HTTPS_PROXY: `https://user:s%40cret@${tlsProxy}` }],
-      [issuer, { HTTPS_PROXY, NO_PROXY: 'localhost,127.0.0.0/8' }],
-      [issuer, wrongPassword],
-      [issuer, { HTTPS_PROXY: `http://${silent}` }],
-      [issuer, { HTTPS_PROXY: `socks5://${silent}` }],
-      [denied, { HTTPS_PROXY }],
-      [blocked, wrongPassword],
-      [impostor, { HTTPS_PROXY }],
-    )
-    t.same(results.slice(0, 7), Array(7).fill('["keys"]'))
-    t.match(results[7], /^through HTTPS_PROXY: the proxy responded with status 407; directly: fetch failed/)
-    t.match(results[8], /^through HTTPS_PROXY: Hostname.IP does not match/)
-    t.same(tunneled, [blocked, blocked, denied, impostor])
-  },
-)
+const HTTPS_PROXY = `http://user:s%40cret@${proxy}`
+
+t.beforeEach(() => void tunneled.splice(0))
+
+t.test('keys come through the proxy, and directly if NO_PROXY lists their host', async (t) => {
+  const results = await downloads(
+    [blocked, { HTTPS_PROXY }],
+    [blocked, { HTTPS_PROXY: `user:s%40cret@${proxy}` }],
+    [blocked, { HTTPS_PROXY: `https://user:s%40cret@${tlsProxy}` }],
+    [issuer, { HTTPS_PROXY, NO_PROXY: 'localhost, 127.0.0.1' }],
+    [issuer, { HTTPS_PROXY: '', HTTP_PROXY: HTTPS_PROXY }],
+  )
+  t.same(results, Array(5).fill('["keys"]'))
+  t.same(tunneled, [blocked, blocked, blocked])
+})
+
+t.test('a failed download names its cause, the proxy and NO_PROXY, but not the password', async (t) => {
+  const results = await downloads(
+    [issuer, { HTTPS_PROXY: `http://user:wrong@${proxy}` }],
+    [denied, { HTTPS_PROXY }],
+    [impostor, { HTTPS_PROXY }],
+    [issuer, { HTTPS_PROXY: `http://user:wrong@${silent}` }],
+  )
+  t.match(results, [/407/, /not JSON/, /Hostname.IP does not match/, /timeout/])
+  for (const result of results) {
+    t.match(result, /; HTTPS_PROXY names the proxy 127\.0\.0\.1:\d+, which is used unless NO_PROXY lists 127\.0\.0\.1$/)
+    t.notMatch(result, /cret|wrong/)
+  }
+})
