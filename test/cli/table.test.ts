@@ -29,6 +29,8 @@ t.test('control characters in names are escaped, so they cannot control the term
 t.test('wide characters take two columns, accents none', async (t) => {
   t.equal(widthOf('名前'), 4)
   t.equal(widthOf('🔒'), 2)
+  t.equal(widthOf('𠮷'), 2)
+  t.equal(widthOf('🇫🇷'), 2)
   t.equal(widthOf('e\u0301'), 1)
   t.same(
     tableLines(
