@@ -31,6 +31,8 @@ export const bundling = {
   bundle: true,
   platform: 'node',
   target: 'node20',
+  // The main module of this package hides its imports from bundlers.
+  alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
   minifyWhitespace: true,
   minifySyntax: true,
   lineLimit: 120,
@@ -224,11 +226,12 @@ function loadOnDemand(bundler) {
 
 /**
  * An esbuild plugin that leaves the node's dependencies to npm, where users can audit and override them. There are
- * two exceptions. `require` would load msgpackr with the native extractor that src/codec/msgpack.ts avoids. The Swagger
+ * exceptions. `require` would load msgpackr with the native extractor that src/codec/msgpack.ts avoids. The Swagger
  * plugin is too slow to load at startup, and an installation may have replaced its files by the time that it is needed.
+ * The last two are small, and would add 6 ms to every start as packages.
  */
 function leaveOutPackages(bundler) {
-  const bundled = ['msgpackr/pack', '@fastify/swagger']
+  const bundled = ['msgpackr/pack', '@fastify/swagger', 'jsonc-parser', 'fastest-levenshtein']
   bundler.onResolve({ filter: /^[^.]/ }, ({ kind, path, importer }) => {
     const isFromSource = kind !== 'entry-point' && importer.endsWith('.ts')
     return isFromSource && !bundled.includes(path) ? { path, external: true } : undefined

@@ -134,7 +134,7 @@ t.test('files that failed to reload show in the API, status and the metrics unti
   for (const [file] of before) writeFileSync(file, '{\n"identities": {},\n}')
   await until('both sources are reported', async () => (await broken()).length === 2)
   t.same(await broken(), ['access_file', 'peer_tls'])
-  t.match(await status(), { code: 120, err: /n1: access_file failed to reload: .*line 2: remove the comma/ })
+  t.match(await status(), { code: 120, err: /n1: access_file failed to reload: .*line 3: remove the comma/ })
   const { text } = await get(`${n1.url}/v1/cluster`, reader.key)
   t.match(text, '"source":"access_file"')
   t.notMatch(text, accessFile, 'only administrators see the cause')
