@@ -1,6 +1,6 @@
 // Finds environment variables that look like settings but are none. A misspelled variable is otherwise ignored, and the
 // node runs with the default. Only names are reported, because a value may be a secret.
-import { editDistance } from '../base/edit-distance.ts'
+import { closest } from 'fastest-levenshtein'
 import { hiddenOptions, options } from './flags.ts'
 
 /** Variables of the client, of `holdfast run` and of `cluster.sh`, which often share an environment with a node. */
@@ -27,6 +27,6 @@ export function unknownVariableWarnings(environment: Readonly<Record<string, str
 
 function nearestTo(name: string): string {
   const normalized = name.replace(holdfastPrefix, 'HOLDFAST_').toUpperCase()
-  const distances = options.map(({ variable }) => ({ variable, distance: editDistance(normalized, variable) }))
-  return distances.reduce((nearest, other) => (other.distance < nearest.distance ? other : nearest)).variable
+  const variables = options.map(({ variable }) => variable)
+  return closest(normalized, variables)
 }

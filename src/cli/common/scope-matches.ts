@@ -1,6 +1,6 @@
 // Finds the locks, jobs and partition groups that the scope of a pause matches, and a similar scope if there are none. It
 // reads one page of each listing, which has only the names that the caller may read.
-import { editDistance } from '../../base/edit-distance.ts'
+import { distance as editDistance } from 'fastest-levenshtein'
 import type { NameScope } from '../../base/name-scope.ts'
 import { memberLockOf, partitionPrefixOf } from '../../base/partition-groups.ts'
 import type { Cluster } from './connection.ts'
