@@ -1,6 +1,7 @@
 // Tests what `holdfast schedule` checks and prints when it starts.
 import t from 'tap'
-import { checkZoneVariables, describeNextRuns } from '../../src/cli/output/schedule-start.ts'
+import { checkZoneVariables } from '../../src/cli/common/zone-variables.ts'
+import { describeNextRuns } from '../../src/cli/output/schedule-start.ts'
 
 t.test('the next runs have the weekday and the time of their zone, also across a clock change', async (t) => {
   const times = [new Date('2027-03-27T23:00:00Z'), new Date('2027-03-28T22:00:00Z')]
