@@ -9,6 +9,7 @@ export const clientDependencies = [
   'base/durations.js',
   'base/unique-id.js',
   'base/enums.js',
+  'base/name-scope.js',
   'base/partition-groups.js',
   'base/pause-text.js',
   'base/real-timers.js',

@@ -215,7 +215,7 @@ t.test('the rejection of a settled run names the identity before the owner label
     ['unlabeled', undefined, /^run "unlabeled" was done by ann at /],
   ] as const) {
     const { token } = await until(follower.native(acquireLock, 'app/job', { once, owner }, 'ann'))
-    await until(follower.native(releaseLock, 'app/job', { token }, 'ann'))
+    await until(follower.native(releaseLock, 'app/job', { token, outcome: 'done' }, 'ann'))
     t.match(await until(follower.native(acquireLock, 'app/job', { once }, 'bob')), { code: 'already_done', detail })
   }
 })

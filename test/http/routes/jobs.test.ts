@@ -15,7 +15,7 @@ t.test('a run fails, completes at the second attempt, and is then rejected with 
   const second = await acquire(app, 'backup', { once, owner: 'two\nlines' })
   t.match(second.body, { run: once, attempt: 2 })
   t.match((await get(app, '/v1/jobs/backup')).body, { runs: [{ state: 'running', requestId: undefined }] })
-  await release(app, 'backup', { token: tokenOf(second) })
+  await release(app, 'backup', { token: tokenOf(second), outcome: 'done' })
   const refused = await acquire(app, 'backup', { once })
   isProblem(t, refused, 'already_done')
   t.match(refused.body, {
@@ -73,7 +73,8 @@ t.test(
   'a confirmed attempt fails with a cause, backs off, and shows in the pages of runs and the metrics',
   async (t) => {
     const path = (verb: string) => `/v1/locks/nightly/${verb}`
-    await post(app, path('release'), { token: (await post(app, path('acquire'), { once: 'first' })).body.token })
+    const first = await post(app, path('acquire'), { once: 'first' })
+    await post(app, path('release'), { token: first.body.token, outcome: 'done' })
     const { token, mustConfirm } = (
       await post(app, path('acquire'), { once: 'second', confirm: true, retryMs: 60_000 })
     ).body

@@ -101,7 +101,7 @@ t.test(
           session: null,
           owner: 'worker-7',
           mode: 'exclusive',
-          token: holder.body.token,
+          sequence: holder.body.sequence,
           metadata: { host: 'a', pid: 1 },
         },
       ],
@@ -121,9 +121,9 @@ t.test('a waiting call gets the lock when the holder releases it', async (t) => 
 })
 
 t.test('H17 a wait that times out is rejected, and the error names the holder', async (t) => {
-  const token = tokenOf(await acquire(app, 'too-long'))
+  const { sequence } = (await acquire(app, 'too-long')).body
   const refused = await acquire(app, 'too-long', { waitMs: 50 })
-  isProblem(t, refused, 'wait_timeout', { holders: [{ token }], queueLength: 0 })
+  isProblem(t, refused, 'wait_timeout', { holders: [{ sequence }], queueLength: 0 })
 })
 
 t.test('in a session, a wait returns 202 when its poll ends, and a retry keeps its queue position', async (t) => {
@@ -155,7 +155,7 @@ t.test('a retried request gets its grant, or the error that the grant has ended'
   const second = await acquire(app, 'repeat', body)
   t.equal(tokenOf(second), tokenOf(first))
   await release(app, 'repeat', { token: first.body.token })
-  isProblem(t, await acquire(app, 'repeat', body), 'already_released', { token: first.body.token, endedBy: 'released' })
+  isProblem(t, await acquire(app, 'repeat', body), 'already_released', { ...body, endedBy: 'released' })
 })
 
 t.test('a request id that is reused with different content is rejected, and the error names the field', async (t) => {
