@@ -292,9 +292,10 @@ t.test('a lock released before its minimum hold time enters a cooldown, and a wa
   const held = await acquire(app, 'rests')
   isProblem(t, held, 'lock_held')
   t.match(held.body['holders'], [{ owner: 'the lock is resting', session: null }])
-  const rest = (held.body['holders'] as readonly { token: number }[])[0]?.token
+  const { holders } = (await get(app, '/v1/locks/rests')).body
+  const rest = (holders as readonly { token: number }[])[0]?.token
   isProblem(t, await post(app, lockPath('rests', 'renew'), { token: rest }), 'token_stale')
-  isProblem(t, await acquire(app, 'rests', { minHoldMs: 1500, requestId }), 'already_released', { token })
+  isProblem(t, await acquire(app, 'rests', { minHoldMs: 1500, requestId }), 'already_released', { requestId })
   t.ok(tokenOf(await acquire(app, 'rests', { waitMs: 60_000 })) > token)
 })
 
