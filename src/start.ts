@@ -13,7 +13,7 @@ import { ownRelease } from './base/version.ts'
 import { hashRecord, expiredKeyRanges } from './codec/record.ts'
 import type { App } from './http/server.ts'
 import { defaultLimits } from './lockfsm/state/state.ts'
-import { newestClusterVersion, since } from './lockfsm/state/version.ts'
+import { newestClusterVersion } from './lockfsm/state/version.ts'
 import { createProcessHost, createVolume } from './node/host/process-host.ts'
 import { connectionsMaxByMemory, createMemory, tableBytesMax } from './node/host/process-memory.ts'
 import { createTcpWire } from './node/links/tcp.ts'
@@ -109,12 +109,11 @@ async function assemble(lifecycle: Lifecycle): Promise<NodeParts> {
   const restored = record === null ? backup : await resumeRestore(config, record, store.stored.meta)
   checkInitialMembers(config, record)
   if (httpTls !== null) recordCertifiedHost(httpTls, config, log)
-  const isUpgrading = bootstrapStore.read() !== null && store.version < since.requireAccess
   const { state, resetState } = await openResettableState(config, log, observerOf('state'))
   // Another thread now reads a large checkpoint. The slowest modules are loaded only here, so that the two overlap.
   const { Service } = await import('./service/service.ts')
   const { CronThread } = await import('./service/workers/cron-thread.ts')
-  const { accessFile, audit } = await openAccess(config, log, isUpgrading)
+  const { accessFile, audit } = await openAccess(config, log)
   const wire = await createTcpWire({
     listen: addresses.peer,
     frameBytesMax,
@@ -229,14 +228,10 @@ function warnOfUnreachablePeerPort({ peerListen }: Config, address: Address, log
   )
 }
 
-async function openAccess(
-  config: Config,
-  log: Log,
-  isUpgrading: boolean,
-): Promise<{ accessFile: ReloadingAccess | null; audit: AuditSink }> {
+async function openAccess(config: Config, log: Log): Promise<{ accessFile: ReloadingAccess | null; audit: AuditSink }> {
   const report = (level: 'info' | 'warn', message: string): void => log[level](message)
   const accessFile =
-    config.access === null ? null : await ReloadingAccess.open({ ...config.access, isUpgrading, now: Date.now, report })
+    config.access === null ? null : await ReloadingAccess.open({ ...config.access, now: Date.now, report })
   // The first token issuer may be added after an installation has replaced this package.
   if (accessFile !== null) await loadJose()
   accessFile?.start()

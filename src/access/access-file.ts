@@ -73,15 +73,14 @@ export class AccessFileError extends Error {
   }
 }
 
-/** Throws AccessFileError. If `onDuplicate` is given, it receives the error for a duplicate name, and the last wins. */
-export function parseAccessFile(text: string, onDuplicate?: (message: string) => void): AccessFile {
+/** Throws AccessFileError. */
+export function parseAccessFile(text: string): AccessFile {
   // Some Windows editors start a file with a byte order mark.
   const json = text.replace(/^\ufeff/, '')
   const { lines, duplicate } = outline(json)
   if (duplicate !== null) {
     const message = `${describePath(duplicate.path)} appears twice (lines ${duplicate.firstLine} and ${duplicate.line})`
-    if (onDuplicate === undefined) throw new AccessFileError(message)
-    onDuplicate(message)
+    throw new AccessFileError(message)
   }
   try {
     return checkAccessFile(JSON.parse(json))

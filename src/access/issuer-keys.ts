@@ -16,9 +16,6 @@ import { describeError, download } from './download.ts'
 const fileRefreshTimes = { maxAgeMs: 500, cooldownMs: 500 }
 const urlRefreshTimes = { maxAgeMs: 300_000, cooldownMs: 10_000 }
 
-/** Members of release 0.6.0 and earlier recognize a node without keys by these words, so they must not change. */
-const noKeysText = 'its JWTs cannot be checked'
-
 export interface KeysFailure {
   readonly why: string
   /** The issuer has responded, and calls itself by another URL. */
@@ -136,16 +133,11 @@ export class IssuerKeys {
       this.#publishDigest()
     } catch (error) {
       const isMissing = this.#set === null
-      const then = isMissing ? noKeysText : 'the old ones stay in use'
+      const then = isMissing ? 'its JWTs cannot be checked' : 'the old ones stay in use'
       const message = `the keys of the issuer ${this.name} cannot be read, and ${then}: ${describeError(error)}`
       this.source.reject(message, { isMissing })
     }
   }
-}
-
-/** For a member too old to report `missingSources`: whether its error says that it has no keys of that issuer at all. */
-export function meansNoKeys(error: string): boolean {
-  return error.includes(`, and ${noKeysText}: `)
 }
 
 /** Reads the keys of an issuer without trusting them. Resolves to null if they are usable. Never rejects. */

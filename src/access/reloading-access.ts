@@ -16,10 +16,7 @@ import { replicatedPart } from './replicated-document.ts'
 /** Short enough for a key revocation to take full effect within a second. */
 const pollIntervalMs = 250
 
-interface ReloadingAccessOptions extends AccessFlags, Pick<AccessDeps, 'now' | 'report'> {
-  /** The node's data is from a release that accepted duplicate names, so they must not keep it from starting yet. */
-  readonly isUpgrading?: boolean
-}
+type ReloadingAccessOptions = AccessFlags & Pick<AccessDeps, 'now' | 'report'>
 
 export class ReloadingAccess {
   readonly access: Access
@@ -33,16 +30,11 @@ export class ReloadingAccess {
   readonly #source: ConfigSource
 
   private constructor(options: ReloadingAccessOptions, text: string) {
-    const { file, mode, isUpgrading = false, report } = options
+    const { file, mode, report } = options
     this.#options = options
     this.#text = text
     this.#source = new ConfigSource('access_file', (message) => report('warn', message))
-    const reportDuplicate = (message: string): void =>
-      this.#source.reject(
-        `in the access file ${file}, ${message}, and only the last is used. Once the upgrade is finalized, this ` +
-          'node will not start with such a file',
-      )
-    const parsed = this.#parse(text, isUpgrading ? reportDuplicate : undefined)
+    const parsed = this.#parse(text)
     this.access = new Access(mode, parsed, { directory: dirname(file), ...options })
     this.#baseline = parsed
     this.#parsed = parsed
@@ -128,9 +120,9 @@ export class ReloadingAccess {
     this.#source.sharedSettings = accessSettings({ mode, digest: revision === 0 ? digest : 'replicated' })
   }
 
-  #parse(text: string, onDuplicate?: (message: string) => void): AccessFile {
+  #parse(text: string): AccessFile {
     const { file, report } = this.#options
-    const parsed = parseAccessFile(text, onDuplicate)
+    const parsed = parseAccessFile(text)
     const { emergencyKey } = parsed
     if (emergencyKey !== undefined && isValidAt(emergencyKey, this.#options.now()))
       report(

@@ -186,7 +186,6 @@ const layout = layoutOfKinds<LinkFrame>('frame', {
   replaceRequest: [10, { member: node, diskId: disk }],
   replaceRefused: [11, { member: node, diskId: disk, reason: enumAsNumber(replaceRejectionReasons) }],
   digest: [12, { index, digest }],
-  // Sent only to members that support cluster version 2.
   raiseRequest: [18, { version: clusterVersion, without: nodes }],
   ...snapshotFrames,
   ...memberFrames,

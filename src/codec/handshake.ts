@@ -32,7 +32,7 @@ export interface Handshake {
   readonly httpUrl: string
   /** The end of the node's log on disk when its process started. */
   readonly disk: LogEnd
-  /** The current end of the node's log; null if its release does not report it. */
+  /** The current end of the node's log; null before the bootstrap. */
   readonly now: LogEnd | null
   readonly bootstrap: BootstrapView
   readonly releaseInfo: ReleaseInfo
@@ -56,7 +56,7 @@ export interface ReleaseInfo {
   readonly maxVersion: ClusterVersion
 }
 
-/** The release assumed for a node whose handshake reports none. */
+/** The only release whose handshake reports none after the bootstrap. */
 export const firstRelease: ReleaseInfo = { release: '0.1.0', maxVersion: firstClusterVersion }
 /** Key prefix under which the release is sent in the `limits` map. No real limit has such a name. */
 const releaseKeyPrefix = 'program '
@@ -114,16 +114,14 @@ const wireHandshake = rowOf(
 )
 
 /**
- * Encodes the release and the current log end as extra keys of the `limits` map, because 0.1.0 ignores unknown keys
- * there but rejects a handshake with any other addition. The keys are sent only after bootstrap, or 0.1.0 would copy
- * them into the bootstrap record. A release that supports only cluster version 1 omits its name, like 0.1.0.
+ * Encodes the release and the current log end as extra keys of the `limits` map, as protocol version 4 has it. The keys
+ * are sent only after bootstrap, so that no peer copies them into the bootstrap record.
  */
 export const handshake: WritingField<Handshake> = {
   put: ({ releaseInfo, now, ...rest }, row) => {
     const { bootstrap } = rest
     const encoded = { ...bootstrap.limits }
-    if (bootstrap.bootstrapped && releaseInfo.maxVersion !== firstClusterVersion)
-      encoded[`${releaseKeyPrefix}${releaseInfo.release}`] = releaseInfo.maxVersion
+    if (bootstrap.bootstrapped) encoded[`${releaseKeyPrefix}${releaseInfo.release}`] = releaseInfo.maxVersion
     if (bootstrap.bootstrapped && now !== null) encoded[`${logKeyPrefix}${now.term}`] = now.lastIndex + 1
     wireHandshake.put({ ...rest, bootstrap: { ...bootstrap, limits: encoded } }, row)
   },

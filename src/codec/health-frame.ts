@@ -2,13 +2,9 @@
 // leads and which are ready, but never what is committed. All times are in whole milliseconds.
 import { slownessCauses } from '../base/enums.ts'
 import type { SlownessCause } from '../base/enums.ts'
-import { asClusterVersion } from '../base/ids.ts'
 import { count, flag } from './fields.ts'
 import { addedLater, enumAsText, layoutOf, orNull, rowOf } from './layout.ts'
 import type { Kinds } from './layout.ts'
-
-/** Reports are sent only to members that support this cluster version. */
-export const healthReportsSince = asClusterVersion(7)
 
 /** The duration of a log write, the longest pause of the process, and the round trip to the fastest quorum. */
 export type Delays = Readonly<Record<SlownessCause, number>>
@@ -35,7 +31,7 @@ export interface HealthReport {
   readonly canLead: boolean
   /** The delay that the sender got rid of by handing over leadership, or 0. */
   readonly relievedMs: number
-  /** Null if `delayMs` is, and in reports from and to 0.5.0, which cannot decode them. */
+  /** Null if `delayMs` is. */
   readonly delays: UsualDelays | null
 }
 

@@ -1,4 +1,4 @@
-// Frames for membership changes, available from cluster version 4: asking the node at an address to describe itself,
+// Frames for membership changes: asking the node at an address to describe itself,
 // and asking the leader for a change.
 import type { ClusterId, ClusterVersion, DiskId, Index, NodeId } from '../base/ids.ts'
 import type { Configuration } from '../raft/entry.ts'

@@ -1,38 +1,25 @@
-// Frames with which a node asks a peer for its status on behalf of an operator. They are sent only to members that
-// support cluster version 5, and have no effect on consensus.
+// Frames with which a node asks a peer for its status on behalf of an operator. They have no effect on consensus.
 import type { Address } from '../base/address.ts'
 import { configErrorLimits, sharedSettingsMax } from '../base/config-source.ts'
 import type { ConfigSourceError, SharedSetting } from '../base/config-source.ts'
-import { asClusterVersion } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
 import { count, flag, node, nodes, text } from './fields.ts'
-import { addedLater, layoutOf, listOf, noneOrOne, orNull, rowsOf } from './layout.ts'
+import { layoutOf, listOf, noneOrOne, rowsOf } from './layout.ts'
 import type { Field, Kinds } from './layout.ts'
 
-export type StatusFrame = StatusRequest | StatusReport | StatusDetails
+export type StatusFrame = StatusRequest | StatusDetails
 
 export interface StatusRequest {
   readonly kind: 'statusRequest'
   readonly id: number
 }
 
-export interface StatusReport extends MemberStatus {
-  readonly kind: 'statusReport'
-  /** The ID of the request. */
-  readonly id: number
-}
-
-export const statusDetailsSince = asClusterVersion(6)
-
-/** Replaces `StatusReport` between members that support the cluster version `statusDetailsSince`. */
 export interface StatusDetails extends DetailedStatus {
   readonly kind: 'statusDetails'
   /** The ID of the request. */
   readonly id: number
 }
 
-export const missingSourcesSince = asClusterVersion(8)
-export const preferredLeadersSince = asClusterVersion(9)
 export const preferredLeadersMax = 32
 
 /** The statuses of a node and of the members that have responded to it. */
@@ -46,15 +33,12 @@ export interface DetailedStatus extends MemberStatus {
   /** Whether the sender was told to stop, and waits until that is safe. */
   readonly isStopPending: boolean
   readonly sharedSettings: readonly SharedSetting[]
-  /**
-   * The configuration sources of which the sender has no usable content. Null unless both members support the cluster
-   * version `missingSourcesSince`.
-   */
-  readonly missingSources: readonly string[] | null
-  /** The sender's `--preferred-leaders`. Null unless both members support the cluster version `preferredLeadersSince`. */
-  readonly preferredLeaders: readonly PreferredLeader[] | null
-  /** The members to which the sender's round trip is very long or unknown. Null whenever `preferredLeaders` is. */
-  readonly slowLinks: readonly NodeId[] | null
+  /** The configuration sources of which the sender has no usable content. */
+  readonly missingSources: readonly string[]
+  /** The sender's `--preferred-leaders`. */
+  readonly preferredLeaders: readonly PreferredLeader[]
+  /** The members to which the sender's round trip is very long or unknown. */
+  readonly slowLinks: readonly NodeId[]
 }
 
 export interface PreferredLeader {
@@ -103,39 +87,31 @@ const advertised = noneOrOne(layoutOf<Address>({ host: text(1100), port: count }
 
 const sharedSettings = rowsOf(layoutOf<SharedSetting>({ setting: text(100), value: text(64) }), sharedSettingsMax)
 
-const missingSources = addedLater(orNull(listOf(text(100))), null)
-
 const preferredLeader = layoutOf<PreferredLeader>({ member: node, waitMs: count })
-const preferredLeaders = addedLater(orNull(rowsOf(preferredLeader, preferredLeadersMax)), null)
-const slowLinks = addedLater(orNull(nodes), null)
-
-const reportFields = {
-  id: count,
-  certificates: rowsOf(layoutOf<CertificateExpiry>({ port: text(32), expiresAt: date }), 8),
-  configErrors: rowsOf(
-    layoutOf<ConfigSourceError>({ source: text(100), detail: text(configErrorLimits.detailLength) }),
-    configErrorLimits.count,
-  ),
-  lags: rowsOf(layoutOf<ReplicationLag>({ member: node, entries: count }), 100),
-  isReady: flag,
-  linked: nodes,
-  redisAddresses: layoutOf<RedisAddresses>({ redis: advertised, sentinel: advertised }),
-}
 
 export const statusFrames: Kinds<StatusFrame> = {
   statusRequest: [34, { id: count }],
-  statusReport: [35, reportFields],
+  // The tag 35 is retired.
   statusDetails: [
     36,
     {
-      ...reportFields,
+      id: count,
+      certificates: rowsOf(layoutOf<CertificateExpiry>({ port: text(32), expiresAt: date }), 8),
+      configErrors: rowsOf(
+        layoutOf<ConfigSourceError>({ source: text(100), detail: text(configErrorLimits.detailLength) }),
+        configErrorLimits.count,
+      ),
+      lags: rowsOf(layoutOf<ReplicationLag>({ member: node, entries: count }), 100),
+      isReady: flag,
+      linked: nodes,
+      redisAddresses: layoutOf<RedisAddresses>({ redis: advertised, sentinel: advertised }),
       servesClients: flag,
       canVote: flag,
       isStopPending: flag,
       sharedSettings,
-      missingSources,
-      preferredLeaders,
-      slowLinks,
+      missingSources: listOf(text(100)),
+      preferredLeaders: rowsOf(preferredLeader, preferredLeadersMax),
+      slowLinks: nodes,
     },
   ],
 }

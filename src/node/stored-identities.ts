@@ -9,7 +9,6 @@ import type { NumberedCommand } from '../lockfsm/state/command.ts'
 import type { IdentitiesRecord } from '../lockfsm/state/identities.ts'
 import { createState } from '../lockfsm/state/state.ts'
 import type { LockState } from '../lockfsm/state/state.ts'
-import { since } from '../lockfsm/state/version.ts'
 import { tableEntry } from './core/table-entry.ts'
 import type { LoadedReplica, StartupDeps } from './startup.ts'
 
@@ -86,7 +85,6 @@ export function findLoggedIdentities(
   { table, applied, log }: LoadedReplica,
   done: (error: Error | null, logged: LoggedIdentities | null) => void,
 ): void {
-  if (store.version < since.identities) return done(null, null)
   const scratch = createState(limits)
   scratch.version = store.version
   scratch.identities = table.identities

@@ -158,10 +158,6 @@ export function isLateAcknowledgement(
 function noteRoundAnswered(leader: Leader, progress: Progress, round: number): void {
   if (round <= progress.roundAnswered || round > leader.rounds.current) return
   progress.roundAnswered = round
-  noteContact(leader, progress, round)
-}
-
-function noteContact(leader: Leader, progress: Progress, round: number): void {
   progress.contactAt = Math.max(progress.contactAt, roundStartedAt(leader.rounds, round))
 }
 
@@ -178,12 +174,7 @@ export function onAppendRejected(
   if (progress === undefined) return
   // The rejection of an append that we sent in an earlier term says nothing about the member's log.
   if (message.round === 0) return
-  if (isFromVoter(state, from, voter)) {
-    // Releases before 0.8.0 send that rejection with the earlier term's round, and it looks like one from an empty log.
-    // So neither confirms a read (B67). Both count for check-quorum, which may need the member with the empty log.
-    if (message.hintIndex === 0) noteContact(leader, progress, message.round)
-    else noteRoundAnswered(leader, progress, message.round)
-  }
+  if (isFromVoter(state, from, voter)) noteRoundAnswered(leader, progress, message.round)
   confirmReads(state, leader, effects)
   if (progress.mode === 'snapshot') return
   // Ignore stale rejections: those of an older probe, and those at or below the match index (B31, B32).

@@ -1,6 +1,5 @@
 // One command of a client, from its submission to its single response.
 import type { ProblemDetails } from '../api/problem.ts'
-import { since } from '../lockfsm/state/version.ts'
 import type { CallRequest } from '../node/calls/calls.ts'
 import { isStamped } from '../lockfsm/rules/commands.ts'
 import type { CommandResult, Priority, UnstampedCommand } from '../node/commands/submission.ts'
@@ -44,8 +43,7 @@ export class CommandCall implements CallRequest {
     if (!this.#responder.isOpen && !isRelease(this.#operation)) return
     const overQuota = this.#admission.enter(poolsOf(this.command))
     if (overQuota !== null) return this.#reject(overQuota)
-    if (mayWait(this.command) && this.#responder.isMultiplexed && replica.table.version >= since.multiplexedWaits)
-      Object.assign(this.command, { isMultiplexed: true })
+    if (mayWait(this.command) && this.#responder.isMultiplexed) Object.assign(this.command, { isMultiplexed: true })
     const cancel = replica.call(this)
     // An overloaded node responds before `call` returns.
     if (this.#isAnswered) return

@@ -93,8 +93,6 @@ export interface KeyContext {
   readonly meter: Meter
   readonly queues: KeyQueues<KeyTransaction<unknown>>
   readonly requiresTtl: boolean
-  /** Throws unless the cluster version has keys. */
-  checkVersion(): void
 }
 
 type Queues = IdentityQueues<KeyTransaction<unknown>>
@@ -205,7 +203,7 @@ export class KeyTransaction<T> implements Writer {
     try {
       const problem = auth.denial()
       if (problem !== null && authorizer.isEnforced) return failedRun(new ProblemError(problem), { auth, problem })
-      this.#context.checkVersion()
+      this.#context.backend.reads.requireServedVersion()
       let unreadable: KeyDenial | null = null
       const draft = new KeyDraft(table, {
         denialToTouch: (lock) => {

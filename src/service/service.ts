@@ -7,7 +7,6 @@ import type { RandomBytes } from '../access/access-keys.ts'
 import type { Access } from '../access/access.ts'
 import type { ProblemDetails } from '../api/problem.ts'
 import { assert } from '../base/assert.ts'
-import { since } from '../lockfsm/state/version.ts'
 import type { ServedNode } from '../node/node-interface.ts'
 import type { Log } from '../telemetry/log.ts'
 import type { Meter } from '../telemetry/metrics.ts'
@@ -23,10 +22,10 @@ import { Quotas } from './auth/quotas.ts'
 import { afterRealTime, Reauthorizer } from './auth/reauthorizer.ts'
 import type { After } from './auth/reauthorizer.ts'
 import { CommandCall } from './command-call.ts'
-import { clusterVersion, justBootstrapped, whyNotReady } from './core/node-status.ts'
+import { whyNotReady } from './core/node-status.ts'
 import { Reads } from './core/reads.ts'
 import type { View } from './core/reads.ts'
-import { InvalidRequest, NotReady, ProblemError, shorten } from './core/rejections.ts'
+import { NotReady, ProblemError, shorten } from './core/rejections.ts'
 import { ok, RawBody } from './core/responder.ts'
 import type { Input, Responder, Result } from './core/responder.ts'
 import { timelessLoop, TimeSlice } from './core/time-slice.ts'
@@ -55,7 +54,6 @@ import type {
   Done,
   Operation,
   ReadOperation,
-  VersionGate,
 } from './operations/operation.ts'
 import { isOperatorCommand, OperatorGate } from './operator-gate.ts'
 import { GroupCache } from './workers/group-cache.ts'
@@ -161,7 +159,6 @@ export class Service implements Backend {
       meter: this.metrics.meter('key_transaction'),
       queues: new KeyQueues(),
       requiresTtl: requiresKeyTtl,
-      checkVersion: () => this.#checkVersion({ feature: 'key support', since: since.keys }),
     }
     // Creating the meters now exports their series before the first call.
     for (const { metric } of Object.values(operations)) if (metric !== undefined) this.metrics.meter(metric)
@@ -300,8 +297,8 @@ export class Service implements Backend {
   }
 
   #command(operation: CommandOperation, call: Call, responder: Responder): void {
+    this.reads.requireServedVersion()
     const command = operation.command(call)
-    for (const gate of operation.versions ?? []) if (gate.when?.(call) ?? true) this.#checkVersion(gate)
     new CommandCall(operation, call, call.auth.attachActor(command), responder).begin()
   }
 
@@ -329,7 +326,7 @@ export class Service implements Backend {
   }
 
   #compose(operation: CompositeOperation, call: Call, responder: Responder): void {
-    for (const gate of operation.versions) this.#checkVersion(gate)
+    this.reads.requireServedVersion()
     const meter = this.metrics.meter(operation.metric)
     const startedAt = performance.now()
     const respond = (result: Result): void => {
@@ -358,18 +355,6 @@ export class Service implements Backend {
     if (own === undefined) throw new NotReady(whyNotReady(this.node))
     const detail = `nothing was done: the request is for cluster ${JSON.stringify(shorten(named))}, but this node belongs to cluster ${own}`
     throw new ProblemError({ code: 'wrong_cluster', detail, clusterId: own })
-  }
-
-  #checkVersion({ feature, since: needed }: VersionGate): void {
-    if (this.reads.hasVersion(needed)) return
-    const version = clusterVersion(this.node)
-    if (this.node.peerVersions.isFirstUpgradePending(version)) throw new NotReady(justBootstrapped)
-    const [field = feature] = feature.split(' ')
-    const advice = 'upgrade every node, then finalize the upgrade'
-    throw new InvalidRequest(
-      field,
-      `${feature} needs cluster version ${needed}, and this cluster has ${version}: ${advice}`,
-    )
   }
 }
 

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { startPostgres } from '../guards-real/postgres-server.ts'
-import { latestRelease, releaseOf } from '../released/builds.ts'
+import { latestRelease } from '../released/builds.ts'
 import { root } from '../support/compiled.ts'
 import { createRandom } from '../support/random.ts'
 import type { Random } from '../support/random.ts'
@@ -49,9 +49,7 @@ async function drawPlan(t: Test, random: Random, isShort: boolean) {
   const events = shuffled(drawEvents(random, await prepareBurst(t)), random)
   if (random.chance(0.5))
     return { from: latestRelease, events: [startReplicas, installRelease, restartNodes, redeploy, ...events] }
-  // The clients of 0.8.0 cannot use the nginx recipe, but its nodes can serve it.
-  const from = random.pick([releaseOf('0.8.0'), latestRelease])
-  return { from, events: [installRelease, startReplicas, restartNodes, ...events] }
+  return { from: latestRelease, events: [installRelease, startReplicas, restartNodes, ...events] }
 }
 
 export async function playSeed(t: Test, clients: readonly Client[], { seed, isShort = false }: Seed): Promise<void> {

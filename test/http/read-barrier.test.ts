@@ -6,10 +6,11 @@ import type { Test } from 'tap'
 import { Access } from '../../src/access/access.ts'
 import { createKey } from '../../src/access/access-keys.ts'
 import { accessSettings } from '../../src/base/config-source.ts'
+import { firstClusterVersion } from '../../src/base/ids.ts'
 import type { IdentitiesRecord } from '../../src/lockfsm/state/identities.ts'
 import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
-import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
+import { newestClusterVersion, oldestServedVersion } from '../../src/lockfsm/state/version.ts'
 import type { UnstampedCommand } from '../../src/node/commands/submission.ts'
 import { Pacer } from '../../src/node/host/pacer.ts'
 import type { StoredIdentities } from '../../src/node/stored-identities.ts'
@@ -22,11 +23,11 @@ const { key, ...hashed } = createKey()
 const identities = { ann: { hold: ['a'], read: ['a*'], keys: [hashed] } }
 
 /**
- * A ready node at cluster version 1. `catchUp` is what a read barrier applies; null if there is no quorum.
+ * A ready node at the oldest served version. `catchUp` is what a read barrier applies; null if there is no quorum.
  * `whileQueued` runs between the arrival of a list and its turn, and `status` is what the member reports.
  */
 async function serveLagging(t: Test, { isGuarded = false, failsClosed = false } = {}) {
-  const lock = createState(defaultLimits)
+  const lock = { ...createState(defaultLimits), version: oldestServedVersion, requiresAccess: isGuarded }
   const commands: UnstampedCommand[] = []
   const cluster = {
     catchUp: {} as Partial<LockState> | null,
@@ -79,76 +80,49 @@ async function serveLagging(t: Test, { isGuarded = false, failsClosed = false } 
   return { app, lock, commands, cluster, stored }
 }
 
-const gated: readonly Asked[] = [
-  ...[
-    { minHoldMs: 5 },
-    { pollMs: 1000 },
-    { mode: 'shared' },
-    { maxHoldMs: 5000 },
-    { lockDelayMs: 5 },
-    { once: 'r' },
-  ].map((body): Asked => ({ method: 'POST', url: '/v1/locks/a/acquire', body })),
+const commandCalls: readonly Asked[] = [
+  { method: 'POST', url: '/v1/locks/a/acquire', body: {} },
+  { method: 'POST', url: '/v1/locks/a/renew', body: { token: 1 } },
   { method: 'POST', url: '/v1/locks/a/release', body: { token: 1, outcome: 'failed' } },
-  { method: 'POST', url: '/v1/locks/a/downgrade', body: { token: 1 } },
-  { method: 'POST', url: '/v1/locks/a/break', body: {} },
-  { method: 'POST', url: '/v1/locks/a/proclaim', body: { token: 1, metadata: {} } },
-  { method: 'POST', url: '/v1/locks/acquire', body: { locks: ['a', 'b'] } },
-  { method: 'POST', url: '/v1/locks/release', body: { locks: [{ lock: 'a', token: 1 }] } },
-  { method: 'DELETE', url: '/v1/partitions/a' },
-  { method: 'DELETE', url: '/v1/jobs/a' },
-  { method: 'POST', url: '/v1/jobs/a/schedule', body: { dueAt: null } },
-  { method: 'POST', url: '/v1/jobs/a/retry', body: {} },
-  { method: 'POST', url: '/v1/jobs/a/run-now', body: {} },
+  { method: 'POST', url: '/v1/sessions', body: {} },
+  { method: 'DELETE', url: '/v1/sessions/s-1?force=true' },
 ]
 
-t.test('a version gate rejects a call only if the cluster is still older after a read barrier', async (t) => {
-  const { app, lock, commands, cluster } = await serveLagging(t)
-  const { version } = lock
-  for (const call of gated) {
-    lock.version = version
-    cluster.catchUp = null
-    isProblem(t, await ask(app, call), 'no_leader')
-    cluster.catchUp = {}
-    isProblem(t, await ask(app, call), 'invalid_request', {
-      detail: /needs cluster version \d, and this cluster has 1/,
-    })
-    cluster.catchUp = { version: newestClusterVersion }
-    await ask(app, call)
-    t.equal(commands.splice(0).length, 1, call.url)
-  }
-  cluster.barriers = 0
-  for (const call of gated) await ask(app, call)
-  t.equal(cluster.barriers, 0, 'a node that has the version needs no barrier')
-})
+t.test(
+  'a command is rejected only if the cluster is below the oldest served version after a read barrier',
+  async (t) => {
+    const { app, lock, commands, cluster } = await serveLagging(t)
+    for (const call of commandCalls) {
+      lock.version = firstClusterVersion
+      cluster.catchUp = null
+      isProblem(t, await ask(app, call), 'no_leader')
+      cluster.catchUp = {}
+      isProblem(t, await ask(app, call), 'no_leader', { detail: /nothing was done.*is setting its version/ })
+      t.same(commands, [])
+      cluster.catchUp = { version: oldestServedVersion }
+      await ask(app, call)
+      t.equal(commands.splice(0).length, 1, call.url)
+    }
+    cluster.barriers = 0
+    for (const call of commandCalls) await ask(app, call)
+    t.equal(cluster.barriers, 0, 'a node that has the version needs no barrier')
+  },
+)
 
-t.test('a forced close at a lagging node keeps the lock delays', async (t) => {
+t.test('a feature is rejected only if the cluster still lacks its version after a read barrier', async (t) => {
   const { app, commands, cluster } = await serveLagging(t)
-  const close = () => ask(app, { method: 'DELETE', url: '/v1/sessions/s-1?force=true' })
-  await close()
+  const pause = () => post(app, '/v1/pauses', { scope: 'a*', exact: true })
+  cluster.catchUp = null
+  isProblem(t, await pause(), 'no_leader')
+  cluster.catchUp = {}
+  isProblem(t, await pause(), 'invalid_request', { detail: /needs cluster version 11, and this cluster has 10/ })
   cluster.catchUp = { version: newestClusterVersion }
-  await close()
-  t.same(
-    commands.map(({ kind }) => kind),
-    ['closeSession', 'forceCloseSession'],
-  )
-})
-
-t.test('a command from a lagging node names its actor, so that the lock table checks the owner', async (t) => {
-  const { app, commands, cluster } = await serveLagging(t, { isGuarded: true })
-  const headers = { authorization: `Bearer ${key}` }
-  const release = () => ask(app, { method: 'POST', url: '/v1/locks/a/release', body: { token: 1 }, headers })
-  await release()
-  cluster.catchUp = { version: newestClusterVersion }
-  await release()
-  t.same(
-    commands.filter(({ kind }) => kind === 'release').map(({ by }) => by?.identity),
-    [undefined, 'ann'],
-  )
+  await pause()
+  t.match(commands, [{ kind: 'pause' }])
 })
 
 t.test('an anonymous holder can renew at a node that has not applied its grant yet', async (t) => {
-  const { app, lock, commands, cluster } = await serveLagging(t, { isGuarded: true })
-  Object.assign(lock, { version: newestClusterVersion, requiresAccess: true })
+  const { app, commands, cluster } = await serveLagging(t, { isGuarded: true })
   const leader = new Table()
   const { token } = leader.hold({ lock: 'a' })
   const renew = () => post(app, '/v1/locks/a/renew', { token })

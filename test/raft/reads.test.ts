@@ -120,16 +120,6 @@ t.test('B67 the rejection of an append from an earlier term confirms no read, an
   t.equal(contactAt(), core.now)
 })
 
-t.test('B67 a rejection that release 0.7.0 may have sent for an earlier term confirms no read', async (t) => {
-  const core = startCore({ term: 1 })
-  becomeLeader(core)
-  receive(core, 'n3', accepted({ term: 2, match: 1 }))
-  give(core, read(7))
-  tickAfter(core, 0)
-  t.same(lines(receive(core, 'n2', rejected({ term: 2, at: 1, hint: [0, 0], round: 2 }))), [])
-  t.same(lines(receive(core, 'n2', accepted({ term: 2, match: 1, round: 2 }))), ['may answer read 7 at 1'])
-})
-
 t.test('thesis §6.4 B18 B75 a read is confirmed by a majority, the leader included', async (t) => {
   for (const [members, needed] of [
     [1, 0],

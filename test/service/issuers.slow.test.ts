@@ -62,9 +62,9 @@ t.test('the keys of a new or changed issuer are tried before the change is commi
   t.has(await leader.acquire(ann.key, 'a/1'), { code: 'unauthenticated' })
 })
 
-async function checkReadiness(t: Test, older: readonly string[]): Promise<void> {
+t.test('a node without the keys of an issuer is unready, unless no node is better off', async (t) => {
   const directory = t.testdir({ good: { 'keys.json': keySet }, broken: {} })
-  const { administer, leader, follower, other, admin, time } = await startIdentityCluster(t, { older })
+  const { administer, leader, follower, other, admin, time } = await startIdentityCluster(t)
   await administer('replicateIdentities')
   const issuers = { k8s: { issuer: 'k8s', audience: 'holdfast', keys: 'keys.json' } }
   await administer('applyIdentities', { identities, issuers })
@@ -91,10 +91,4 @@ async function checkReadiness(t: Test, older: readonly string[]): Promise<void> 
   t.same(await readyAfter('broken', 'same', 'same'), [false, true, true], 'a rollout stops at its first node')
   t.same(await readyAfter('same', 'down', 'down'), [false, false, false])
   t.match(leader.member.node?.replica?.fitness.obstacle(), { reason: /keys of the issuer k8s/ }, 'silence is no outage')
-}
-
-t.test('a node without the keys of an issuer is unready, unless no node is better off', (t) => checkReadiness(t, []))
-
-t.test('an outage of an issuer is also recognized with members that report it only in words', (t) =>
-  checkReadiness(t, ['n1', 'n2']),
-)
+})

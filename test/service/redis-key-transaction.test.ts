@@ -318,6 +318,6 @@ t.test('a node that lags does not reject keys because of an outdated cluster ver
   table.version = version
   t.equal(await result, true)
   Object.assign(table, { version: 4 })
-  t.match(await follower.transact(acquire('b', 'mine')), { detail: /needs cluster version 5|bootstrapped/ })
+  t.match(await follower.transact(acquire('b', 'mine')), { detail: /is setting its version/ })
   t.equal(follower.commands.length, 1)
 })

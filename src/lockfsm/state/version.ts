@@ -39,32 +39,29 @@ import { asClusterVersion } from '../../base/ids.ts'
 /** The newest cluster version that this release supports. */
 export const newestClusterVersion = asClusterVersion(11)
 
+/**
+ * The oldest cluster version at which this release serves commands. Lower versions exist only in stored data: the lock
+ * table replays them, and the leader then upgrades the cluster to this one.
+ */
+export const oldestServedVersion = asClusterVersion(10)
+
 /** The first cluster version that has each feature. */
 export const since = {
   minHold: asClusterVersion(2),
   pollWithoutSession: asClusterVersion(2),
   releaseBlocks: asClusterVersion(3),
-  modes: asClusterVersion(3),
-  capacity: asClusterVersion(4),
-  memberChanges: asClusterVersion(4),
   holdingRules: asClusterVersion(4),
-  proclaim: asClusterVersion(4),
   owners: asClusterVersion(4),
   once: asClusterVersion(4),
   multiLock: asClusterVersion(4),
   rejectionsChangeNothing: asClusterVersion(4),
-  keys: asClusterVersion(5),
   revoke: asClusterVersion(5),
   runHistory: asClusterVersion(5),
   runPolicy: asClusterVersion(5),
   boundedWork: asClusterVersion(5),
-  requireAccess: asClusterVersion(5),
-  statusFrames: asClusterVersion(5),
-  quarantine: asClusterVersion(5),
   quotas: asClusterVersion(5),
   scopedRequestIds: asClusterVersion(5),
   multiplexedWaits: asClusterVersion(5),
-  keyValidity: asClusterVersion(6),
   schedules: asClusterVersion(6),
   awaitedGrantsFirst: asClusterVersion(6),
   cancelSparesGrants: asClusterVersion(6),

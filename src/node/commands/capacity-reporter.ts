@@ -5,7 +5,7 @@
 import type { NodeId } from '../../base/ids.ts'
 import { unknownCapacity } from '../../lockfsm/state/command.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
-import { since } from '../../lockfsm/state/version.ts'
+import { oldestServedVersion } from '../../lockfsm/state/version.ts'
 import type { Shortage } from '../../base/enums.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { FreeSpace } from '../host/free-space.ts'
@@ -39,7 +39,7 @@ export class CapacityReporter {
 
   turn(now: number): void {
     const { core, table, space, host, fitness } = this.#deps
-    if (table.version >= since.capacity) this.#announce()
+    if (table.version >= oldestServedVersion) this.#announce()
     const { role, appliedIndex } = core.raft
     if (space.shortage === null || role.kind !== 'leader') {
       this.#rejectingFrom = Infinity
@@ -47,7 +47,7 @@ export class CapacityReporter {
       return
     }
     this.#rejectingFrom = Math.min(this.#rejectingFrom, now + graceMs)
-    const isKnown = table.version >= since.capacity && appliedIndex >= role.termStart
+    const isKnown = table.version >= oldestServedVersion && appliedIndex >= role.termStart
     const to = isKnown && role.transfer === null && now >= this.#nextTransferAt ? fitness.successorWithSpace() : null
     if (to === null) return
     this.#nextTransferAt = now + transferEveryMs

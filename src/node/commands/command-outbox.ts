@@ -13,7 +13,7 @@ import { entryCostMax } from '../../lockfsm/rules/work-budget.ts'
 import { LatencyBuckets } from '../host/latency.ts'
 import type { Command } from '../../lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'
-import { identityOf, isOutOfTime } from './submission.ts'
+import { identityOf } from './submission.ts'
 import type { CommandBatch, CommandInfo } from './intake.ts'
 import type { ValidityStamp } from './validity.ts'
 import { WorkWindow } from './work-window.ts'
@@ -126,7 +126,7 @@ export class CommandOutbox implements Submitter {
     const batch: OpenBatch = { batch: number, commands: [], infos: [], onlyBatch: [number] }
     while (this.#position < this.#sent.length && this.#inFlight.bytes < windowBytes) {
       const command = this.#sent[this.#position++]
-      if (command !== undefined && command.onRoute === null && mayResend(command)) this.#put(command, batch)
+      if (command !== undefined && command.onRoute === null && !command.abandoned) this.#put(command, batch)
     }
     if (this.#position === this.#sent.length) this.#putUnsent(ready, batch)
     if (batch.commands.length === 0) return null
@@ -380,12 +380,6 @@ export class CommandOutbox implements Submitter {
     this.#sent = kept
     this.#position = keptBefore
   }
-}
-
-/** Without `validity`, which needs cluster version 6, the lock table would accept a late copy in a later term. */
-function mayResend({ abandoned, submission }: OutboxCommand): boolean {
-  const { command } = submission
-  return !abandoned && !(command.kind === 'changeLocks' && command.validity === undefined && isOutOfTime(submission))
 }
 
 /** Adds the stamp in place, because copying an acquire command takes longer than encoding it. */

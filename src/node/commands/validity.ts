@@ -2,10 +2,8 @@
 // the command is delayed on its way to the leader.
 import { asClusterTime } from '../../base/ids.ts'
 import type { Index } from '../../base/ids.ts'
-import { ageMaxMs } from '../../lockfsm/rules/admission.ts'
 import type { ChangeLocks } from '../../lockfsm/state/command.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
-import { since } from '../../lockfsm/state/version.ts'
 import { termAt } from '../../raft/log.ts'
 import type { RaftState } from '../../raft/state.ts'
 
@@ -24,7 +22,5 @@ export function limitValidity(
   if (termAt(log, appliedIndex) !== currentTerm) return null
   // A follower's time lags behind the leader's, which only makes the limit earlier.
   const until = asClusterTime(Math.floor((role.kind === 'leader' ? role.clock.time : table.time) + leftMs))
-  if (table.version >= since.keyValidity) return { submittedAt: table.time, validity: { term: currentTerm, until } }
-  // Earlier versions know only the maximum age of a command, so it is backdated to reach that age at the same time.
-  return { submittedAt: asClusterTime(Math.max(0, until - ageMaxMs)) }
+  return { submittedAt: table.time, validity: { term: currentTerm, until } }
 }

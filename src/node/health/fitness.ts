@@ -3,6 +3,7 @@ import type { ConfigSource } from '../../base/config-source.ts'
 import type { NodeId, ProcessEpoch } from '../../base/ids.ts'
 import type { DetailedStatus, Statuses } from '../../codec/status-frame.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
+import { oldestServedVersion } from '../../lockfsm/state/version.ts'
 import { slowWriteMs } from '../../raft/election.ts'
 import { windowFirst } from '../../raft/log.ts'
 import { isVoter } from '../../raft/voter-disks.ts'
@@ -25,7 +26,7 @@ export interface FitnessDeps {
   readonly self: NodeId
   readonly core: Pick<RaftDriver, 'raft' | 'disk'>
   readonly table: Pick<LockState, 'epochs' | 'version'>
-  readonly peerVersions: Pick<PeerVersions, 'isFirstUpgradePending' | 'due'>
+  readonly peerVersions: Pick<PeerVersions, 'isFirstUpgradePending' | 'due' | 'whyMemberIsTooOld' | 'whyNotServed'>
   readonly space: Pick<FreeSpace, 'shortage'>
   configSources(): readonly ConfigSource[]
   leader(): NodeId | null
@@ -90,7 +91,7 @@ export class Fitness {
     if (this.#deps.isStopping()) return 'this node is stopping'
     if (!hasState) return 'this node is waiting for a snapshot'
     if (!this.canSendCommands) return 'this node is not an active voter yet'
-    if (this.#deps.leader() === null) return 'this node knows no leader'
+    if (this.#deps.leader() === null) return this.#deps.peerVersions.whyMemberIsTooOld() ?? 'this node knows no leader'
     if (role.kind === 'leader' && appliedIndex < role.termStart) return 'this node is taking over as leader'
     const committed = role.kind === 'follower' ? role.leaderCommit : commitIndex
     return committed - appliedIndex > entriesBehindMax ? 'this node is catching up' : null
@@ -98,7 +99,7 @@ export class Fitness {
 
   obstacle(): Obstacle | null {
     const { self, table, space, peerVersions } = this.#deps
-    // A member that is down can block the first version for good, and the nodes then serve what they can.
+    // A member that is down can block the newest version for good, and the nodes then serve at the oldest one.
     const awaitsVersion = peerVersions.isFirstUpgradePending(table.version) && peerVersions.due(table.version) !== null
     const slowness = this.#deps.health().slowness
     const leader = this.#deps.leader() ?? self
@@ -108,6 +109,7 @@ export class Fitness {
       this.whyNoRequests(),
       // Until then, a node without an access file may not know that its cluster requires one.
       this.hasCaughtUp ? null : 'this node is catching up',
+      table.version < oldestServedVersion ? peerVersions.whyNotServed(table.version, leader) : null,
       awaitsVersion ? 'the cluster was just bootstrapped, and is setting its version' : null,
     ].find((each) => each !== null)
     if (reason !== undefined) return { kind: 'unavailable', reason }
@@ -219,5 +221,5 @@ function isKnownToWriteSlowly({ localMs }: MemberHealth): boolean {
 }
 
 function hasSlowLink(from: DetailedStatus | undefined, to: NodeId): boolean {
-  return from?.slowLinks?.includes(to) === true
+  return from?.slowLinks.includes(to) === true
 }

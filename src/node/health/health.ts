@@ -5,12 +5,10 @@
 import type { SlownessCause } from '../../base/enums.ts'
 import type { NodeId } from '../../base/ids.ts'
 import { stalledAfterMs } from '../../base/timeouts.ts'
-import { healthReportsSince } from '../../codec/health-frame.ts'
 import type { Delays, HealthReport } from '../../codec/health-frame.ts'
 import { slowWriteMs } from '../../raft/election.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { Host, Timer } from '../host/host.ts'
-import type { PeerVersions } from '../membership/peer-versions.ts'
 import { DelayWindow, linkMsOf, sampleMs, slowMinMs } from './delays.ts'
 import type { Excess, MemberHealth, Sample } from './delays.ts'
 import { LastHandover } from './last-handover.ts'
@@ -65,7 +63,6 @@ export interface HealthDeps {
   readonly self: NodeId
   readonly host: Host
   readonly core: Pick<RaftDriver, 'raft' | 'disk' | 'step'>
-  readonly peerVersions: Pick<PeerVersions, 'releaseOf'>
   readonly fitness: {
     readonly hasCaughtUp: boolean
     readonly canLead: boolean
@@ -90,7 +87,7 @@ export class Health {
   readonly #window = new DelayWindow()
   readonly #lastHandover = new LastHandover()
   readonly #received = new Map<NodeId, { readonly report: HealthReport; readonly at: number }>()
-  /** The members whose process has sent a report, which those with an earlier release never do. */
+  /** The members whose process has sent a report, however long ago. */
   readonly #reporters = new Set<NodeId>()
   /** The leader's commit index at each of the last samples, oldest first. */
   #leaderCommits: readonly number[] = []
@@ -116,17 +113,10 @@ export class Health {
   of(member: NodeId): MemberHealth {
     const last = this.#received.get(member)
     if (last === undefined) return unknownHealth
-    const { echo, delays, lagMs } = last.report
+    const { echo, delays } = last.report
     const roundTripMs = echo === null ? Infinity : last.at - echo
     const ms = last.report.delayMs ?? Infinity
-    if (delays !== null) return { ...last.report, roundTripMs, delayMs: ms, delays }
-    // Release 0.5.0 reports only its longest delay, and has subtracted its lag from writes and round trips. From a round
-    // trip to its quorum it has also subtracted the lag of the other end, which can be any member that is about as fast.
-    const quorumLagsMs = [...this.#received.values()].map(({ report }) =>
-      report.localMs < ms + slowMinMs ? report.lagMs : 0,
-    )
-    const delayMs = ms + Math.max(lagMs, ...quorumLagsMs)
-    return { ...last.report, roundTripMs, delayMs, delays: { disk: ms + lagMs, cpu: ms, link: ms + lagMs, local: ms } }
+    return { ...last.report, roundTripMs, delayMs: ms, delays: delays ?? unknownHealth.delays }
   }
 
   /** What to add to the timeout for a response from the members: the longest round trip to one of them, up to 1 s. */
@@ -284,7 +274,7 @@ export class Health {
   }
 
   #sendReports(now: number, { diskMs, pausedMs, lagMs, isLeader }: Sample): void {
-    const { self, core, peerVersions, fitness } = this.#deps
+    const { self, core, fitness } = this.#deps
     const { leaderOfTerm, members } = core.raft
     const { delays, delayMs } = this.#window.usual
     const relievedMs = this.#lastHandover.sample(
@@ -302,14 +292,13 @@ export class Health {
     }
     this.reported = { delayMs: delayMs ?? Infinity, relievedMs: common.relievedMs }
     for (const member of members) {
-      const { release = '', maxVersion = 1 } = peerVersions.releaseOf(member) ?? {}
-      if (member === self || maxVersion < healthReportsSince) continue
+      if (member === self) continue
       const last = this.#received.get(member)
       const echo = last === undefined ? null : Math.round(last.report.sentAt + now - last.at)
       this.#deps.send(member, {
         kind: 'healthReport',
         echo,
-        delays: release.startsWith('0.5.') ? null : delays,
+        delays,
         ...common,
       })
     }

@@ -98,7 +98,7 @@ export class LeaderPreference {
     this.#deps.statuses.collect((statuses) => {
       const status = statuses.get(leader)
       if (status === undefined || idsOf(status).includes(leader)) return done(null)
-      const willing = (status.preferredLeaders ?? []).filter(
+      const willing = status.preferredLeaders.filter(
         ({ member }) => this.#deps.core.raft.voters.includes(member) && !declines(member, statuses),
       )
       const running = willing.filter(({ member }) => statuses.has(member))
@@ -188,10 +188,10 @@ function isDue(member: PreferredMember): boolean {
 }
 
 function idsOf({ preferredLeaders }: DetailedStatus): readonly NodeId[] {
-  return preferredLeaders?.map(({ member }) => member) ?? []
+  return preferredLeaders.map(({ member }) => member)
 }
 
-/** Whether a member has reported a list without itself. An earlier release has no list. */
+/** Whether a member has reported a list without itself. */
 function declines(member: NodeId, statuses: Statuses): boolean {
   const status = statuses.get(member)
   return status !== undefined && !idsOf(status).includes(member)

@@ -38,7 +38,7 @@ function explain({ why, detail }: LinkClosed): string {
     case 'garbage':
       return 'the address is not the peer port of a Holdfast node; it may be the client port'
     case 'closed':
-      return `${detail}; the node may have different TLS settings or run an older release`
+      return `${detail}; the node may have different TLS settings`
     default:
       return detail
   }

@@ -8,7 +8,7 @@
 // A peer may have moved while this node was down, so its known addresses are tried in rotation, starting with the last
 // one that worked. The handshake identifies the peer; the address never does (B92).
 import { decodeFrame, encodeFrame } from '../../codec/frame.ts'
-import type { LinkFrame, LinkRejection, RejectReason } from '../../codec/frame.ts'
+import type { LinkFrame, LinkRejection } from '../../codec/frame.ts'
 import type { Handshake } from '../../codec/handshake.ts'
 import { FormatError } from '../../codec/msgpack.ts'
 import type { DiskId, NodeId, ProcessEpoch } from '../../base/ids.ts'
@@ -50,8 +50,8 @@ export interface OutboundLinkDeps {
   handshake(): Handshake
   /** Calls `ready`, now or later, once this node can send its handshake. */
   whenIdentified(ready: () => void): void
-  /** Validates the handshake of the other end. Returns the reason to reject it, or null. */
-  validatePeer(handshake: Handshake): RejectReason | null
+  /** Validates the handshake of the other end. Returns why to reject it, or null. */
+  validatePeer(handshake: Handshake): Pick<LinkRejection, 'reason' | 'detail'> | null
   /** Called when the link is ready for sending. `restarted` is true if the peer's process or disk has changed. */
   established(handshake: Handshake, restarted: boolean): void
   /** Called when the peer rejects this node. */
@@ -200,9 +200,12 @@ export class OutboundLink {
 
   #onWelcome(link: Link, address: string, handshake: Handshake): void {
     const { peer, host } = this.#deps
-    const reason = handshake.node === peer ? this.#deps.validatePeer(handshake) : 'wrong_address'
-    if (reason !== null) {
-      this.#deps.warn(`this node rejected ${peer}: ${reason}`, `${link.remote} identified itself as ${handshake.node}`)
+    const rejection =
+      handshake.node === peer
+        ? this.#deps.validatePeer(handshake)
+        : { reason: 'wrong_address', detail: `${link.remote} identified itself as ${handshake.node}` }
+    if (rejection !== null) {
+      this.#deps.warn(`this node rejected ${peer}: ${rejection.reason}`, rejection.detail)
       link.close()
       return
     }

@@ -8,10 +8,6 @@ import type { DiskId, ProcessEpoch } from '../../base/ids.ts'
 export interface PeerProcess extends LogEnd {
   readonly diskId: DiskId
   readonly epoch: ProcessEpoch
-  /** Whether the peer reports the end of its log in every handshake. Release 0.1.0 does not. */
-  readonly reportsLogEnd: boolean
-  /** Whether the peer has reported as missing an entry that it had acknowledged. */
-  readonly hasLostEntry: boolean
 }
 
 /** The log position of a process before the cluster is bootstrapped. */
@@ -20,7 +16,6 @@ export const emptyLogEnd: LogEnd = { term: asTerm(0), lastIndex: asIndex(0) }
 /** Whether the handshake is from the known process, but shows an earlier state than it had already reported. */
 export function wasRolledBack({ diskId, epoch, bootstrap, now }: Handshake, process: PeerProcess): boolean {
   if (diskId !== process.diskId || epoch !== process.epoch) return false
-  if (process.hasLostEntry) return true
   const end = bootstrap.bootstrapped ? now : emptyLogEnd
   return end !== null && isBehind(end, process)
 }

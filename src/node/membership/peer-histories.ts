@@ -25,7 +25,7 @@ export class PeerHistories {
     this.#peers = new Map(stored.map((history) => [history.node, history]))
     for (const { node, diskId, epoch, ackEpoch, ackTerm: term, ackIndex: lastIndex } of stored) {
       const end = epoch === ackEpoch ? { term, lastIndex } : emptyLogEnd
-      this.#processes.set(node, { diskId, epoch, ...end, reportsLogEnd: true, hasLostEntry: false })
+      this.#processes.set(node, { diskId, epoch, ...end })
     }
   }
 
@@ -51,42 +51,29 @@ export class PeerHistories {
     return isBehind(disk, { term: known.ackTerm, lastIndex: known.ackIndex }) ? 'lost_data' : null
   }
 
-  /** Records a peer's accepted handshake. `hasLogEnd` is whether the handshake included the end of its log. */
-  peerAccepted(node: NodeId, diskId: DiskId, epoch: ProcessEpoch, hasLogEnd = true): void {
-    const process = this.#processes.get(node)
-    // Handshakes from before the bootstrap never include the log end, and one may arrive late on the other link.
-    if (process?.diskId === diskId && process.epoch === epoch) process.reportsLogEnd ||= hasLogEnd
+  /** Records a peer's accepted handshake. */
+  peerAccepted(node: NodeId, diskId: DiskId, epoch: ProcessEpoch): void {
     const known = this.#peers.get(node)
     if (known?.diskId === diskId && known.epoch >= epoch) return
     const ack =
       known?.diskId === diskId ? known : { ackTerm: asTerm(0), ackIndex: asIndex(0), ackEpoch: asProcessEpoch(0) }
     const { ackTerm, ackIndex, ackEpoch } = ack
     this.#peers.set(node, { node, diskId, epoch, ackTerm, ackIndex, ackEpoch })
-    this.#processes.set(node, { diskId, epoch, ...emptyLogEnd, reportsLogEnd: hasLogEnd, hasLostEntry: false })
+    this.#processes.set(node, { diskId, epoch, ...emptyLogEnd })
     this.#hasChanges = true
   }
 
-  /**
-   * Call for every Raft message from a peer. Returns false if the peer was rolled back. Its links must then be closed,
-   * so that its next handshake is rejected.
-   */
-  onMessage(node: NodeId, message: Message): boolean {
+  /** Call for every Raft message from a peer. */
+  onMessage(node: NodeId, message: Message): void {
     const process = this.#processes.get(node)
     // Pre-vote messages may carry a term that the sender has not entered.
-    if (process === undefined || message.kind === 'preVote' || message.kind === 'preVoteResponse') return true
+    if (process === undefined || message.kind === 'preVote' || message.kind === 'preVoteResponse') return
     const { term } = message
     if (message.kind === 'appendAccepted') this.#acknowledged(node, term, message.matchIndex)
-    if (term < process.term) return true
+    if (term < process.term) return
     const lastIndex = retainedIndexOf(message)
     if (term > process.term) Object.assign(process, { term, lastIndex })
     else if (lastIndex > process.lastIndex) process.lastIndex = lastIndex
-    // Links preserve order, so this rejection is not stale. Peers that report their log end are checked at the
-    // handshake instead.
-    if (message.kind === 'appendRejected' && !process.reportsLogEnd && message.rejectedIndex <= process.lastIndex)
-      // If the peer acknowledged nothing to this node in this term, the rejection may only mean that our term is
-      // outdated.
-      process.hasLostEntry ||= this.#peers.get(node)?.ackTerm === term
-    return !process.hasLostEntry
   }
 
   /** Records that the peer's latest process has stored the log up to `index` in `term`. */

@@ -4,9 +4,13 @@
 //
 // An unreachable member may return with the older release, so it blocks the automatic upgrade. Only an operator can
 // declare it permanently gone.
+//
+// The upgrade to the oldest served version waits for nothing, because the cluster serves no commands below it. Every
+// accepted peer supports that version, so a quorum suffices, and a member that was down must be upgraded to return.
 import type { Handshake, ReleaseInfo } from '../../codec/handshake.ts'
 import type { ClusterVersion, DiskId, NodeId } from '../../base/ids.ts'
 import { asClusterVersion } from '../../base/ids.ts'
+import { oldestServedVersion } from '../../lockfsm/state/version.ts'
 
 export interface PeerVersionsOptions {
   readonly self: NodeId
@@ -35,6 +39,8 @@ export class PeerVersions {
   readonly #releases = new Map<NodeId, ReleaseInfo>()
   /** The disk id that each peer had when it reported its release. */
   readonly #disks = new Map<NodeId, DiskId>()
+  /** Why each peer with too old a release was rejected, until it is accepted. */
+  readonly #tooOld = new Map<NodeId, string>()
   /** When a member last reported a different release, or reported one for the first time. */
   #changedAt: number
   /** Whether this process took part in the bootstrap, and so has seen every release that the cluster has run. */
@@ -64,12 +70,36 @@ export class PeerVersions {
       if (this.#disks.get(node) !== diskId) this.#releases.delete(node)
       return
     }
+    this.#tooOld.delete(node)
     this.#disks.set(node, diskId)
     const before = this.#releases.get(node)
     if (before?.release === releaseInfo.release && before.maxVersion === releaseInfo.maxVersion) return
     this.#releases.set(node, releaseInfo)
     this.#changedAt = this.#deps.now()
     if (releaseInfo.maxVersion < this.#lowestSeen) this.#lowestSeen = releaseInfo.maxVersion
+  }
+
+  /** Call when a peer is rejected because its release is too old. */
+  peerTooOld(peer: NodeId, explanation: string): void {
+    this.#tooOld.set(peer, explanation)
+  }
+
+  /** Explains the rejection of a member whose release is too old, or returns null if there is none. */
+  whyMemberIsTooOld(): string | null {
+    const explanations = this.#deps.members().flatMap((member) => this.#tooOld.get(member) ?? [])
+    return explanations[0] ?? null
+  }
+
+  /** Explains why the cluster is still at `current`, which is below the oldest served version. */
+  whyNotServed(current: ClusterVersion, leader: NodeId | null): string {
+    const ours = this.#options.releaseInfo
+    const theirs = leader === null ? null : this.releaseOf(leader)
+    if (this.#isNewCluster || theirs === null || theirs.maxVersion >= ours.maxVersion)
+      return 'the cluster is setting its version'
+    return (
+      `the leader, ${leader}, runs Holdfast ${theirs.release} at cluster version ${current}, but Holdfast ` +
+      `${ours.release} needs version ${oldestServedVersion}: run \`holdfast finalize-upgrade\``
+    )
   }
 
   /** A member's release, or null if it has sent no handshake since this process started. */
@@ -99,6 +129,10 @@ export class PeerVersions {
 
   /** The version that the leader should upgrade to now, or null if it must wait or there is no newer one. */
   due(current: ClusterVersion): ClusterVersion | null {
+    return this.#dueForAll(current) ?? (current < oldestServedVersion ? oldestServedVersion : null)
+  }
+
+  #dueForAll(current: ClusterVersion): ClusterVersion | null {
     const version = this.commonVersion()
     if (version <= current || this.upgradeBlocker(current, []) !== null) return null
     if (this.#deps.now() - this.#changedAt >= this.#options.finalizeAfterMs) return version
@@ -106,7 +140,7 @@ export class PeerVersions {
     return this.isFirstUpgradePending(current) ? this.#lowestSeen : null
   }
 
-  /** Whether a new cluster is still at version 1, where it stays until all members report their releases. */
+  /** Whether a new cluster still waits for its members' releases, which decide its first version. */
   isFirstUpgradePending(current: ClusterVersion): boolean {
     return this.#isNewCluster && this.#lowestSeen > current
   }

@@ -2,9 +2,13 @@
 // the leader does so automatically. The request completes when this node applies the new version.
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
 import type { UpgradeRequest } from '../../codec/frame.ts'
+import { oldestServedVersion } from '../../lockfsm/state/version.ts'
+import { majority } from '../../raft/quorum.ts'
 import type { UpgradeBlocker } from '../membership/peer-versions.ts'
 import { OperatorRequests } from './requests.ts'
 import type { PendingRequest, RequestPolicy } from './requests.ts'
+
+const floorRequestEveryMs = 1000
 
 export type FinalizeResult =
   | { readonly kind: 'done'; readonly version: ClusterVersion }
@@ -26,6 +30,29 @@ export class Finalizations extends OperatorRequests<FinalizeResult, FinalizeCall
     timeoutMs: 5000,
     noLeader: { kind: 'noLeader' },
     unknown: { kind: 'unknown' },
+  }
+
+  #nextFloorRequestAt = -Infinity
+
+  override turn(now: number): void {
+    super.turn(now)
+    if (this.deps.table.version >= oldestServedVersion || now < this.#nextFloorRequestAt) return
+    this.#nextFloorRequestAt = now + floorRequestEveryMs
+    this.#requestFloor()
+  }
+
+  /** A leader with an older release does not know the oldest served version, so a quorum with this release asks for it. */
+  #requestFloor(): void {
+    const { self, core, peerVersions, isConnected, send } = this.deps
+    const { members, voters } = core.raft
+    const leader = this.deps.leader()
+    const isUpgraded = (member: NodeId): boolean =>
+      (peerVersions.releaseOf(member)?.maxVersion ?? 0) > oldestServedVersion
+    if (leader === null || isUpgraded(leader)) return
+    const without = members.filter((member) => member !== self && !isConnected(member))
+    const upgraded = voters.filter((voter) => isUpgraded(voter) && !without.includes(voter))
+    if (upgraded.length >= majority(voters.length))
+      send(leader, { kind: 'raiseRequest', version: oldestServedVersion, without })
   }
 
   protected attempt(request: PendingRequest<FinalizeCall, ClusterVersion>): FinalizeResult | null {

@@ -7,7 +7,7 @@ import type { ChangeRejection, ChangeRequest } from '../../codec/member-frame.ts
 import type { NodeId } from '../../base/ids.ts'
 import { memberChangeWaitMs } from '../../base/timeouts.ts'
 import { usedBytes } from '../../lockfsm/state/usage.ts'
-import { since } from '../../lockfsm/state/version.ts'
+import { oldestServedVersion } from '../../lockfsm/state/version.ts'
 import { committedConfiguration, memberIn } from '../../raft/configuration.ts'
 import type { Configuration } from '../../raft/entry.ts'
 import type { MemberChange } from '../../raft/input.ts'
@@ -26,7 +26,6 @@ export type MemberRequest = { readonly member: NodeId; readonly isForced: boolea
 export type MemberResult =
   | { readonly kind: 'done'; readonly isChanged: boolean }
   | { readonly kind: 'unknown' }
-  | { readonly kind: 'oldVersion' }
   | { readonly kind: 'addressTaken'; readonly by: NodeId }
   | { readonly kind: 'unfit'; readonly why: string }
   | { readonly kind: ChangeRejection['reason']; readonly silent?: readonly NodeId[] }
@@ -85,13 +84,12 @@ export class MemberRequests extends OperatorRequests<MemberResult, MemberCall, C
   }
 
   protected attempt(pending: Pending): MemberResult | null {
-    const { table, roster, peers, peerVersions, clusterId } = this.deps
+    const { table, roster, peers, clusterId } = this.deps
     const { request, change } = pending.call
     const { member } = request
     const members = roster.committed()
     const known = memberIn(members, member)
-    if (table.version < since.memberChanges)
-      return { kind: peerVersions.isFirstUpgradePending(table.version) ? 'takingOver' : 'oldVersion' }
+    if (table.version < oldestServedVersion) return { kind: 'takingOver' }
     if (change?.kind === 'remove') return this.#send(pending, change)
     if (request.kind === 'remove') {
       if (known === null) return { kind: 'unknownMember' }

@@ -4,8 +4,7 @@
 import { configErrorsOf, missingSourcesOf, sharedSettingsOf } from '../../base/config-source.ts'
 import type { ConfigSource } from '../../base/config-source.ts'
 import type { SlownessCause } from '../../base/enums.ts'
-import type { ClusterVersion, NodeId } from '../../base/ids.ts'
-import { missingSourcesSince, preferredLeadersSince, statusDetailsSince } from '../../codec/status-frame.ts'
+import type { NodeId } from '../../base/ids.ts'
 import type {
   CertificateExpiry,
   DetailedStatus,
@@ -15,13 +14,11 @@ import type {
   Statuses,
   StatusFrame,
 } from '../../codec/status-frame.ts'
-import { since } from '../../lockfsm/state/version.ts'
 import type { RaftState } from '../../raft/state.ts'
 import type { Fitness } from '../health/fitness.ts'
 import type { Host } from '../host/host.ts'
-import type { PeerVersions } from '../membership/peer-versions.ts'
 import { checkStop } from './stop-check.ts'
-import type { Availability, StopCheck } from './stop-check.ts'
+import type { StopCheck } from './stop-check.ts'
 
 /** A member that has not responded after this long, plus a round trip, is left out. */
 const timeoutMs = 500
@@ -30,7 +27,6 @@ export interface MemberStatusesDeps {
   readonly self: NodeId
   readonly host: Pick<Host, 'now'>
   readonly core: { readonly raft: RaftState }
-  readonly peerVersions: Pick<PeerVersions, 'releaseOf'>
   readonly redisAddresses: RedisAddresses
   certificates(): readonly CertificateExpiry[]
   configSources(): readonly ConfigSource[]
@@ -67,7 +63,7 @@ export class MemberStatuses {
     if (this.#round !== null) return void this.#round.callers.push(done)
     const { self, host, core } = this.#deps
     const statuses = new Map([[self, this.#ownStatus()]])
-    const peers = core.raft.members.filter((member) => member !== self && this.#canAsk(member))
+    const peers = core.raft.members.filter((member) => member !== self && this.#deps.isConnected(member))
     if (peers.length === 0 || this.#isStopped) return done(statuses)
     this.#round = {
       deadline: host.now() + timeoutMs + this.#deps.allowanceMs(),
@@ -82,25 +78,18 @@ export class MemberStatuses {
   /** Asks the members whether the cluster keeps its quorum without `member`. */
   checkStop(member: NodeId, done: (check: StopCheck, statuses: Statuses) => void): void {
     this.#collectFresh((statuses) => {
-      const availabilityOf = (voter: NodeId) => statuses.get(voter) ?? this.#assumedAvailability(voter)
+      const availabilityOf = (voter: NodeId) => statuses.get(voter) ?? null
       const { core, causeOf } = this.#deps
       done(checkStop({ member, voters: core.raft.voters, availabilityOf, causeOf }), statuses)
     })
   }
 
   receive(from: NodeId, frame: StatusFrame): void {
-    if (frame.kind === 'statusRequest') {
-      const kind = this.#supports(from, statusDetailsSince) ? 'statusDetails' : 'statusReport'
-      const status = this.#ownStatus()
-      const missingSources = this.#supports(from, missingSourcesSince) ? status.missingSources : null
-      const preferredLeaders = this.#supports(from, preferredLeadersSince) ? status.preferredLeaders : null
-      const slowLinks = preferredLeaders === null ? null : status.slowLinks
-      return this.#deps.send(from, { kind, id: frame.id, ...status, missingSources, preferredLeaders, slowLinks })
-    }
+    if (frame.kind === 'statusRequest')
+      return this.#deps.send(from, { kind: 'statusDetails', id: frame.id, ...this.#ownStatus() })
     const round = this.#round
     if (round === null || frame.id !== this.#roundId || !round.pending.delete(from)) return
-    const assumed = { servesClients: frame.isReady, canVote: frame.isReady, isStopPending: false, sharedSettings: [] }
-    round.statuses.set(from, { missingSources: null, preferredLeaders: null, slowLinks: null, ...assumed, ...frame })
+    round.statuses.set(from, frame)
     if (round.pending.size === 0) this.#finish()
   }
 
@@ -117,21 +106,6 @@ export class MemberStatuses {
   #collectFresh(done: (statuses: Statuses) => void): void {
     if (this.#round === null) this.collect(done)
     else this.#round.callers.push(() => this.collect(done))
-  }
-
-  /** An older release would drop the link on receiving an unknown frame. */
-  #canAsk(member: NodeId): boolean {
-    return this.#supports(member, since.statusFrames) && this.#deps.isConnected(member)
-  }
-
-  #supports(member: NodeId, version: ClusterVersion): boolean {
-    return (this.#deps.peerVersions.releaseOf(member)?.maxVersion ?? 1) >= version
-  }
-
-  /** An older release cannot report its status. It counts while it is connected, or no upgrade could pass the check. */
-  #assumedAvailability(voter: NodeId): Availability | null {
-    if (this.#supports(voter, since.statusFrames) || !this.#deps.isConnected(voter)) return null
-    return { servesClients: true, canVote: true, linked: this.#deps.core.raft.members }
   }
 
   #ownStatus(): DetailedStatus {

@@ -77,7 +77,6 @@ export class Operators {
       case 'changeRefused':
         return this.memberRequests.rejected(frame)
       case 'statusRequest':
-      case 'statusReport':
       case 'statusDetails':
         return this.statuses.receive(from, frame)
       default:

@@ -11,14 +11,13 @@ import type { RequestId } from '../../base/ids.ts'
 import { otherOwner } from '../../lockfsm/rules/commands.ts'
 import { countOwnerless, usedBy } from '../../lockfsm/state/usage.ts'
 import type { Actor } from '../../lockfsm/state/command.ts'
-import { since } from '../../lockfsm/state/version.ts'
 import { withStoredRequestId } from '../../lockfsm/views/queries.ts'
 import type { ActorIdentity, CommandResult, FinalResult, UnstampedCommand } from '../../node/commands/submission.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
-import { clusterVersion, justBootstrapped, whyNotReady } from '../core/node-status.ts'
+import { whyNotReady } from '../core/node-status.ts'
 import type { Reads } from '../core/reads.ts'
 import { unidentified } from '../core/pool.ts'
-import { NotReady, ProblemError } from '../core/rejections.ts'
+import { ProblemError } from '../core/rejections.ts'
 import type { Input } from '../core/responder.ts'
 import { isRelease, treatmentOf } from '../core/roles.ts'
 import type { WithRole } from '../core/roles.ts'
@@ -164,16 +163,6 @@ export class Authorizer {
     return this.access?.authenticate(credential) ?? noCredential
   }
 
-  /** Whether the cluster version lets commands name their actors. Throws NotReady. */
-  hasOwners(): boolean {
-    const version = clusterVersion(this.node)
-    if (version >= since.owners) return true
-    // Clients that were waiting for the bootstrap arrive right now, and their sessions would never have an owner.
-    if (this.isEnforced && this.node.peerVersions.isFirstUpgradePending(version)) throw new NotReady(justBootstrapped)
-    this.#reads.requireBarrier()
-    return false
-  }
-
   /** Whether any session or request has no owner. Throws NotReady. */
   readonly hasOwnerless = (): boolean => {
     const { replica } = this.node
@@ -269,7 +258,7 @@ export class AuthContext {
   attachActor(given: UnstampedCommand): UnstampedCommand {
     const command = this.isAnonymous ? this.#restrictAnonymous(given) : given
     const authorizer = this.#authorizer
-    if (authorizer.access === null || !authorizer.hasOwners()) return command
+    if (authorizer.access === null) return command
     const actors = actorsOf(this.authentication.identity)
     // The command is changed in place, because a copy would cost more than the rest of authorization.
     const mutable: { kind: string; by?: Actor } = command

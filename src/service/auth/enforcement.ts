@@ -5,7 +5,7 @@
 import type { ProblemDetails } from '../../api/problem.ts'
 import { accessSettings, ConfigSource } from '../../base/config-source.ts'
 import type { SharedSetting } from '../../base/config-source.ts'
-import { since } from '../../lockfsm/state/version.ts'
+import { oldestServedVersion } from '../../lockfsm/state/version.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 import type { Log } from '../../telemetry/log.ts'
 import type { Reads } from '../core/reads.ts'
@@ -83,7 +83,7 @@ export class Enforcement {
   #record(): void {
     const { replica } = this.#node
     if (this.#mode !== 'require' || this.#isRecording || replica === null) return
-    if (replica.table.requiresAccess || replica.table.version < since.requireAccess) return
+    if (replica.table.requiresAccess || replica.table.version < oldestServedVersion) return
     this.#isRecording = true
     replica.call({
       command: { kind: 'requireAccess' },
@@ -95,14 +95,14 @@ export class Enforcement {
     })
   }
 
-  /** Until an upgrade is finalized, owners in the lock table are the only sign that other nodes have an access file. */
+  /** While the other nodes only report denials, owners in the lock table are the only sign of their access files. */
   #warnBeforeClosing(): void {
     const { replica } = this.#node
     if (this.#hasWarned || replica === null || replica.table.accounts.size === 0) return
     this.#hasWarned = true
     this.#log.warn(
       'other nodes authenticate their clients, but this node has no access file. It will stop serving clients once ' +
-        `one of them enforces permissions and any upgrade is finalized. ${remedy}`,
+        `one of them enforces permissions. ${remedy}`,
     )
   }
 }

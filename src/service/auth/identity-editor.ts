@@ -13,9 +13,9 @@ import { changesBetween } from '../../access/policy.ts'
 import type { ChangedNames } from '../../access/policy.ts'
 import { checkNoLockout, replicatedPart, serializeDocument } from '../../access/replicated-document.ts'
 import type { ProblemDetails } from '../../api/problem.ts'
-import { since } from '../../lockfsm/state/version.ts'
+import { oldestServedVersion } from '../../lockfsm/state/version.ts'
 import type { Statuses } from '../../codec/status-frame.ts'
-import { clusterVersion, noLeader, whyNotReady, whyRejected } from '../core/node-status.ts'
+import { clusterVersion, noLeader, whyNotReady, whyNotServed, whyRejected } from '../core/node-status.ts'
 import { unidentified } from '../core/pool.ts'
 import type { Reads } from '../core/reads.ts'
 import { ProblemError } from '../core/rejections.ts'
@@ -110,7 +110,7 @@ export class IdentityEditor {
   replicateOnce(warn: (message: string) => void): void {
     const { node, access, identities } = this.#authorizer
     if (this.#isReplicating || access?.revision !== 0 || identities?.isConfirmed !== true) return
-    if (clusterVersion(node) < since.identities) return
+    if (clusterVersion(node) < oldestServedVersion) return
     this.#isReplicating = true
     this.replicate(null, (result) => {
       this.#isReplicating = false
@@ -220,11 +220,8 @@ export class IdentityEditor {
   }
 
   #versionProblem(): ProblemDetails | null {
-    const version = clusterVersion(this.#authorizer.node)
-    if (version >= since.identities) return null
-    const advice = 'upgrade every node, then finalize the upgrade'
-    const detail = `replicated identities need cluster version ${since.identities}, and this cluster has ${version}: ${advice}`
-    return { code: 'upgrade_incomplete', detail }
+    const { node } = this.#authorizer
+    return clusterVersion(node) >= oldestServedVersion ? null : { code: 'no_leader', detail: whyNotServed(node) }
   }
 
   /** This node may be the one that missed the latest copy, and would then revive keys or drop identities everywhere. */

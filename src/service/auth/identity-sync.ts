@@ -12,7 +12,7 @@ import type { Access, Credential } from '../../access/access.ts'
 import { changesBetween } from '../../access/policy.ts'
 import type { ChangedNames } from '../../access/policy.ts'
 import type { IdentitiesRecord } from '../../lockfsm/state/identities.ts'
-import { since } from '../../lockfsm/state/version.ts'
+import { oldestServedVersion } from '../../lockfsm/state/version.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 
 /** An idle node passes a read barrier this often. */
@@ -133,7 +133,7 @@ export class IdentitySync {
     const { replica } = this.#node
     const { usedKeys } = this.#access
     this.#reportedAt = this.#now()
-    if (replica === null || replica.table.version < since.identities) return usedKeys.clear()
+    if (replica === null || replica.table.version < oldestServedVersion) return usedKeys.clear()
     const recorded = this.#recordedUses()
     const ids = [...usedKeys].filter((id) => this.#elapsedSince(recorded.get(id) ?? -Infinity) >= useAccuracyMs)
     usedKeys.clear()

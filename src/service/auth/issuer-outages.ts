@@ -2,7 +2,6 @@
 // that a rollout which breaks the issuer stops there. But if the other nodes lack the keys too, no node would be ready, and
 // a load balancer would also cut off the callers with access keys. So such a node asks the members. It is ready if a quorum
 // has failed to read the keys, and no ready member has them. A member that does not respond proves nothing.
-import { meansNoKeys } from '../../access/issuer-keys.ts'
 import type { JwtVerifier } from '../../access/jwt.ts'
 import type { NodeId } from '../../base/ids.ts'
 import type { Statuses } from '../../codec/status-frame.ts'
@@ -32,11 +31,7 @@ export class IssuerOutages {
   }
 
   #compare(statuses: Statuses, voters: readonly NodeId[]): void {
-    for (const [member, { missingSources, configErrors }] of statuses)
-      this.#lacking.set(
-        member,
-        missingSources ?? configErrors.flatMap(({ source, detail }) => (meansNoKeys(detail) ? [source] : [])),
-      )
+    for (const [member, { missingSources }] of statuses) this.#lacking.set(member, missingSources)
     for (const issuer of this.#jwts.issuers) {
       const lacks = (member: NodeId): boolean => this.#lacking.get(member)?.includes(issuer.source.name) === true
       const isServedElsewhere = [...statuses].some(([member, { servesClients }]) => servesClients && !lacks(member))

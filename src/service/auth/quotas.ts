@@ -2,18 +2,16 @@
 // replicated state (lockfsm/rules/quotas.ts). Renewals and releases have a pool of their own, so an identity's new work
 // never causes their rejection.
 //
-// Quotas are enforced where permissions are, once the cluster version has them. Until then the node only warns, so that
-// an operator can react before an upgrade is finalized or `--access require` is set.
+// Quotas are enforced where permissions are. Otherwise the node only warns, so that an operator can react before
+// `--access require` is set.
 import type { ProblemDetails } from '../../api/problem.ts'
 import { isAtQuota, quotaOf } from '../../base/quota.ts'
 import { usedBy } from '../../lockfsm/state/usage.ts'
-import { since } from '../../lockfsm/state/version.ts'
 import { sharesOf } from '../../lockfsm/views/shares.ts'
 import type { TableResource } from '../../lockfsm/views/shares.ts'
 import { callsOpenMax, callsQueuedMax, callsUpkeepMax } from '../../node/calls/calls.ts'
 import { listenersMax } from '../../node/events/feed.ts'
 import type { Log } from '../../telemetry/log.ts'
-import { clusterVersion } from '../core/node-status.ts'
 import { Pool } from '../core/pool.ts'
 import type { PoolUser } from '../core/pool.ts'
 import type { ReadResource, Reads } from '../core/reads.ts'
@@ -52,7 +50,7 @@ export class Quotas {
   }
 
   get isEnforced(): boolean {
-    return this.#authorizer.isEnforced && clusterVersion(this.#authorizer.node) >= since.quotas
+    return this.#authorizer.isEnforced
   }
 
   /**

@@ -3,7 +3,7 @@
 // promised. They expire when renewals are denied.
 import type { ProblemDetails } from '../../api/problem.ts'
 import { TransientMap } from '../../base/transient.ts'
-import { since } from '../../lockfsm/state/version.ts'
+import { oldestServedVersion } from '../../lockfsm/state/version.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 import type { AuthContext, Authorizer } from './authorizer.ts'
 import { closedProblem } from './enforcement.ts'
@@ -117,7 +117,7 @@ export class Reauthorizer {
   #endWaitsSoon(identity: string): void {
     this.#after(retryGraceMs, () => {
       const { replica } = this.#node
-      if (this.#isClosed || replica === null || replica.table.version < since.owners) return
+      if (this.#isClosed || replica === null || replica.table.version < oldestServedVersion) return
       replica.call({
         command: { kind: 'endWaits', identity },
         waitMs: 0,

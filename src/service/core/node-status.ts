@@ -48,7 +48,10 @@ export function noLeader(node: ServedNode): ProblemDetails {
   return { code: 'no_leader', detail: whyNotReady(node) }
 }
 
-export const justBootstrapped = 'the cluster was just bootstrapped; its version is set once all members have connected'
+/** For a cluster that is below the oldest served version. */
+export function whyNotServed(node: ServedNode): string {
+  return node.peerVersions.whyNotServed(clusterVersion(node), node.replica?.leader ?? null)
+}
 
 function whyNotBootstrapped({ setup: { self, members, join, noBootstrap }, peers }: ServedNode): string {
   if (join.length > 0) return 'this node is not a member yet: its log says what to do'

@@ -8,13 +8,14 @@
 import type { ProblemDetails } from '../../api/problem.ts'
 import type { ClusterVersion } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
+import { oldestServedVersion } from '../../lockfsm/state/version.ts'
 import type { BarrierRequest } from '../../node/calls/log-barrier.ts'
 import type { ActorIdentity } from '../../node/commands/submission.ts'
 import type { Pacer } from '../../node/host/pacer.ts'
 import type { ServedNode, ServedReplica } from '../../node/node-interface.ts'
 import type { Meter } from '../../telemetry/metrics.ts'
 import type { ResultCode } from '../../telemetry/metrics.ts'
-import { clusterVersion, noLeader, whyNotReady, whyRejected } from './node-status.ts'
+import { clusterVersion, noLeader, whyNotReady, whyNotServed, whyRejected } from './node-status.ts'
 import { Pool } from './pool.ts'
 import type { PoolUser } from './pool.ts'
 import { NotReady, ProblemError } from './rejections.ts'
@@ -135,6 +136,13 @@ export class Reads {
     if (clusterVersion(this.#node) >= needed) return true
     this.requireBarrier()
     return false
+  }
+
+  /** Returns only if the cluster has a version at which this release serves commands. */
+  requireServedVersion(): void {
+    if (clusterVersion(this.#node) >= oldestServedVersion) return
+    this.interruptForBarrier()
+    throw new NotReady(whyNotServed(this.#node))
   }
 
   /** Counts a new read, or returns its rejection. The caller must take it out of the pool again. */

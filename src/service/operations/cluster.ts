@@ -7,7 +7,6 @@ import { isWildcard, readAddress } from '../../base/address.ts'
 import { unreachable } from '../../base/assert.ts'
 import { asDiskId, asNodeId } from '../../base/ids.ts'
 import type { NodeId } from '../../base/ids.ts'
-import { since } from '../../lockfsm/state/version.ts'
 import type { Backup } from '../../node/checkpoints/backup.ts'
 import type { FinalizeResult } from '../../node/operators/finalizations.ts'
 import type { MemberRequest, MemberResult } from '../../node/operators/member-requests.ts'
@@ -91,11 +90,10 @@ export const shortenQuarantine = operation({
   summary: 'Shorten or end the quarantine of a recovered cluster; it is never extended',
   body: api.ShortenQuarantineBody,
   responses: { ok: api.ShortenQuarantineResponse },
-  versions: [{ feature: 'quarantine', since: since.quarantine }],
   command: ({ body: { remainingMs } }) => ({ kind: 'shortenQuarantine', remainingMs }),
 })
 
-const memberErrors = ['member_change_refused', 'upgrade_incomplete', 'no_leader', 'outcome_unknown'] as const
+const memberErrors = ['member_change_refused', 'no_leader', 'outcome_unknown'] as const
 
 export const addMember = operation({
   name: 'addMember',
@@ -286,11 +284,6 @@ function memberProblem(
           `${unreachableVoters}. The rest are not a quorum: no lock would be granted or renewed and no member ` +
           'changed until more voters return. If they never return, you must run `holdfast recover`. Remove lost members ' +
           'first',
-      }
-    case 'oldVersion':
-      return {
-        code: 'upgrade_incomplete',
-        detail: 'the membership can change only after all members are upgraded and the upgrade is finalized',
       }
     case 'notLeader':
     case 'transferring':

@@ -10,7 +10,6 @@ import type { ProblemDetails } from '../../api/problem.ts'
 import { asSessionId } from '../../base/ids.ts'
 import type { ClusterTime } from '../../base/ids.ts'
 import { memberLockOf, partitionPrefixOf } from '../../base/partition-groups.ts'
-import { since } from '../../lockfsm/state/version.ts'
 import { claimsOf } from '../../lockfsm/views/workers.ts'
 import type { ServedReplica } from '../../node/node-interface.ts'
 import { noLeader } from '../core/node-status.ts'
@@ -60,7 +59,6 @@ export const heartbeat = operation({
   body: api.HeartbeatBody,
   responses: { ok: api.Heartbeat },
   errors: ['session_ended', 'session_unknown', 'quota_exceeded', 'disk_low', 'outcome_unknown'],
-  versions: [{ feature: 'heartbeat', since: since.revoke }],
   compose: async (call) => {
     const { session, count, names } = call.body
     if ((count === undefined) === (names === undefined))

@@ -5,18 +5,16 @@ import { createKey, credentialName } from '../../access/access-keys.ts'
 import * as edits from '../../access/edits.ts'
 import { policyWarnings } from '../../access/policy-warnings.ts'
 import * as api from '../../api/index.ts'
-import { since } from '../../lockfsm/state/version.ts'
 import { noAccessFile } from '../auth/identity-editor.ts'
 import type { Edit, Edited } from '../auth/identity-editor.ts'
 import { administer } from '../auth/permissions.ts'
-import { clusterVersion } from '../core/node-status.ts'
 import { InvalidRequest, ProblemError } from '../core/rejections.ts'
 import { ok } from '../core/responder.ts'
 import type { Result } from '../core/responder.ts'
 import { operation } from './operation.ts'
 import type { Backend, Call, Done } from './operation.ts'
 
-const errors = ['not_found', 'upgrade_incomplete', 'no_leader', 'overloaded', 'outcome_unknown'] as const
+const errors = ['not_found', 'no_leader', 'overloaded', 'outcome_unknown'] as const
 
 export const readIdentities = operation({
   name: 'readIdentities',
@@ -144,13 +142,13 @@ export const removeCredentials = operation({
   run: (call, done) => endCredentials(call, 'remove', done),
 })
 
-function viewIdentities({ authorizer: { access, identities: sync }, node }: Backend): Result {
+function viewIdentities({ authorizer: { access, identities: sync } }: Backend): Result {
   if (access === null || sync === null) return { problem: noAccessFile }
   sync.refresh()
   const { identities, issuers = {} } = access.document
   const ids = new Set(Object.values(identities).flatMap(({ keys = [] }) => keys.map(({ id }) => id)))
   const uses = [...sync.lastUses()].filter(([id]) => ids.has(id)).map(([id, at]) => [id, new Date(at).toISOString()])
-  const lastUsed = clusterVersion(node) >= since.identities ? Object.fromEntries(uses) : undefined
+  const lastUsed = Object.fromEntries(uses)
   return ok({ revision: access.revision, identities, issuers, lastUsed })
 }
 

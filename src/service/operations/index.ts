@@ -1,4 +1,4 @@
-// The table of operations. Each one declares its input schemas, its permission, the cluster version that it needs, and the
+// The table of operations. Each one declares its input schemas, its permission, and the
 // command or view that it produces (operation.ts).
 export * from './can-stop.ts'
 export * from './cluster.ts'

@@ -3,9 +3,7 @@
 import * as api from '../../api/index.ts'
 import { asLockName, asToken } from '../../base/ids.ts'
 import { extraRunName } from '../../base/run-names.ts'
-import type { LockState } from '../../lockfsm/state/state.ts'
 import * as views from '../../lockfsm/views/jobs.ts'
-import { since } from '../../lockfsm/state/version.ts'
 import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
 import { ok } from '../core/responder.ts'
 import { cursorOf, pageLimit, pageOf, sequenceAfter } from './inputs.ts'
@@ -38,7 +36,7 @@ export const listJobs = operation({
       const jobs = rows.map(({ last, schedule, ...job }) => ({
         ...job,
         last: last === null ? null : showRun(last, call),
-        ...scheduleField(state, { schedule, isPaused: job.pause !== undefined }, call),
+        ...scheduleField({ schedule, isPaused: job.pause !== undefined }, call),
         ...showPauseField(job, call),
       }))
       return ok({ jobs, cursor: cursorOf('locks', next) })
@@ -62,25 +60,18 @@ export const readJob = operation({
         rowsOf: (listed) => listed.runs,
       })
       const runs = job.runs.map((run) => showRun(run, call))
-      const scheduled = scheduleField(state, { schedule, isPaused: job.pause !== undefined }, call)
+      const scheduled = scheduleField({ schedule, isPaused: job.pause !== undefined }, call)
       return ok({ ...job, runs, ...scheduled, ...showPauseField(job, call), cursor: cursorOf('runs', next) })
     }
   },
 })
 
-/** The field is absent until the cluster can store schedules, which tells schedulers not to announce theirs. */
-function scheduleField(
-  { version }: LockState,
-  job: Pick<views.JobHealth, 'schedule' | 'isPaused'>,
-  { backend }: Call,
-): object {
+function scheduleField(job: Pick<views.JobHealth, 'schedule' | 'isPaused'>, { backend }: Call): object {
   const { schedule } = job
-  if (version < since.schedules) return {}
   if (schedule === null) return { schedule }
   const overdue = views.isOverdue(job, backend.wallClock())
   const { dueAt, requested, expression, previousExpression } = schedule
-  const expressions = version < since.scheduleExpressions ? {} : { expression, previousExpression }
-  return { schedule: { dueAt: new Date(dueAt).toISOString(), overdue, requested, ...expressions } }
+  return { schedule: { dueAt: new Date(dueAt).toISOString(), overdue, requested, expression, previousExpression } }
 }
 
 export const confirmRun = operation({
@@ -93,7 +84,6 @@ export const confirmRun = operation({
   body: api.ConfirmBody,
   responses: { ok: api.ConfirmResponse },
   errors: ['token_stale'],
-  versions: [{ feature: 'confirm', since: since.runPolicy }],
   command: ({ params, body }) => ({ kind: 'confirmRun', lock: asLockName(params.lock), token: asToken(body.token) }),
 })
 
@@ -106,10 +96,6 @@ export const announceSchedule = operation({
   body: api.ScheduleBody,
   responses: { empty: api.NoContent },
   errors: ['quota_exceeded', 'disk_low'],
-  versions: [
-    { feature: 'schedule', since: since.schedules },
-    { feature: 'expression', since: since.scheduleExpressions, when: ({ body }) => body.expression !== undefined },
-  ],
   command: ({ params, body }) => ({
     kind: 'announceSchedule',
     lock: asLockName(params.lock),
@@ -127,7 +113,6 @@ export const retryRun = operation({
   body: api.RetryBody,
   responses: { ok: api.RunRequestResponse },
   errors: ['not_runnable', 'quota_exceeded', 'disk_low'],
-  versions: [{ feature: 'retry', since: since.schedules }],
   command: ({ params, body }) => ({ kind: 'retryRun', lock: asLockName(params.lock), run: body.run ?? null }),
 })
 
@@ -139,7 +124,6 @@ export const runNow = operation({
   params: api.LockParams,
   responses: { ok: api.RunRequestResponse },
   errors: ['not_runnable', 'quota_exceeded', 'disk_low'],
-  versions: [{ feature: 'run-now', since: since.schedules }],
   command: ({ params, backend }) => ({
     kind: 'runNow',
     lock: asLockName(params.lock),
@@ -155,6 +139,5 @@ export const forgetRuns = operation({
   params: api.LockParams,
   query: api.ForgetQuery,
   responses: { ok: api.ForgetResponse },
-  versions: [{ feature: 'once', since: since.once }],
   command: ({ params, query }) => ({ kind: 'forgetRuns', lock: asLockName(params.lock), run: query.run ?? null }),
 })

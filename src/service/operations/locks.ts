@@ -14,28 +14,11 @@ import { InvalidRequest } from '../core/rejections.ts'
 import { ok } from '../core/responder.ts'
 import { metadataText, requestAddress, requestIdOf, sessionOrNull } from './inputs.ts'
 import { operation } from './operation.ts'
-import type { Backend, Call, VersionGate } from './operation.ts'
+import type { Backend, Call } from './operation.ts'
 import { firstRenewalMs, withRenewalTime } from './renewal-times.ts'
 import { resultOf } from './results.ts'
 
 type AcquireCall = Call<unknown, unknown, Static<typeof api.AcquireBody>>
-
-const acquireVersions: readonly VersionGate<AcquireCall>[] = [
-  {
-    feature: 'pollMs without a session',
-    since: since.pollWithoutSession,
-    when: ({ body }) => body.session === undefined && body.pollMs !== undefined,
-  },
-  { feature: 'minHoldMs', since: since.minHold, when: ({ body }) => Boolean(body.minHoldMs) },
-  { feature: 'mode shared', since: since.modes, when: ({ body }) => body.mode === 'shared' },
-  { feature: 'mode permits', since: since.modes, when: ({ body }) => body.limit !== undefined },
-  { feature: 'maxHoldMs', since: since.holdingRules, when: ({ body }) => Boolean(body.maxHoldMs) },
-  { feature: 'lockDelayMs', since: since.holdingRules, when: ({ body }) => Boolean(body.lockDelayMs) },
-  { feature: 'once', since: since.once, when: ({ body }) => body.once !== undefined },
-  { feature: 'retryMs', since: since.runPolicy, when: ({ body }) => Boolean(body.retryMs) },
-  { feature: 'confirm', since: since.runPolicy, when: ({ body }) => body.confirm === true },
-  { feature: 'keep', since: since.runHistory, when: ({ body }) => body.keep === true },
-]
 
 export const acquireLock = operation({
   name: 'acquireLock',
@@ -58,7 +41,6 @@ export const acquireLock = operation({
     'limit_mismatch',
     'quota_exceeded',
   ],
-  versions: acquireVersions,
   command: (call) => acquireCommand(call.params.lock, call),
 })
 
@@ -79,7 +61,6 @@ export const acquireLocks = operation({
     'request_mismatch',
     'quota_exceeded',
   ],
-  versions: [{ feature: 'locks', since: since.multiLock }, ...acquireVersions],
   command: (call) => {
     checkDistinct(call.body.locks)
     const [lock = '', ...others] = call.body.locks
@@ -117,11 +98,6 @@ export const releaseLock = operation({
   body: api.ReleaseBody,
   responses: { ok: api.ReleaseResponse },
   errors: ['token_stale'],
-  versions: [
-    { feature: 'outcome', since: since.once, when: ({ body }) => body.outcome === 'failed' },
-    { feature: 'outcome interrupted', since: since.runPolicy, when: ({ body }) => body.outcome === 'interrupted' },
-    { feature: 'cause', since: since.runHistory, when: ({ body }) => body.cause !== undefined },
-  ],
   command: ({ params, body, backend }) => releaseCommand(params.lock, body, backend),
 })
 
@@ -133,7 +109,6 @@ export const releaseLocks = operation({
   role: 'release',
   requires: { permission: 'hold', on: ({ body }) => body.locks.map(({ lock }) => lock) },
   responses: { ok: api.ReleaseAllResponse },
-  versions: [{ feature: 'locks', since: since.multiLock }],
   command: ({ body: { locks, session } }) => {
     checkDistinct(locks.map(({ lock }) => lock))
     return {
@@ -169,7 +144,6 @@ export const downgradeLock = operation({
   body: api.DowngradeBody,
   responses: { ok: api.DowngradeResponse },
   errors: ['token_stale', 'not_exclusive', 'redis_key'],
-  versions: [{ feature: 'downgrade', since: since.modes }],
   command: ({ params, body }) => ({ kind: 'downgrade', lock: asLockName(params.lock), token: asToken(body.token) }),
 })
 
@@ -182,7 +156,6 @@ export const proclaim = operation({
   body: api.ProclaimBody,
   responses: { ok: api.ProclaimResponse },
   errors: ['token_stale', 'revision_stale', 'quota_exceeded', 'redis_key'],
-  versions: [{ feature: 'proclaim', since: since.proclaim }],
   command: ({ params, body }) => ({
     kind: 'proclaim',
     lock: asLockName(params.lock),
@@ -201,7 +174,6 @@ export const revokeLock = operation({
   body: api.RevokeBody,
   responses: { ok: api.RevokeResponse },
   errors: ['token_stale', 'redis_key'],
-  versions: [{ feature: 'revoke', since: since.revoke }],
   command: ({ params, body: { token, reason }, auth }) => ({
     kind: 'revokeLock',
     lock: asLockName(params.lock),
@@ -220,7 +192,6 @@ export const breakLock = operation({
   body: api.BreakBody,
   responses: { ok: api.BreakResponse },
   errors: ['token_stale'],
-  versions: [{ feature: 'break', since: since.holdingRules }],
   command: ({ params, body: { token, reason } }) => ({
     kind: 'breakLock',
     lock: asLockName(params.lock),

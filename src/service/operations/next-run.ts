@@ -2,7 +2,6 @@
 // and announces the next run. The scheduler's progress is in its cursor, so any node can answer the next call.
 import type { Static } from 'typebox'
 import * as api from '../../api/index.ts'
-import { since } from '../../lockfsm/state/version.ts'
 import { historyRunsMax } from '../../scheduling/jobs/history.ts'
 import { announceable } from '../../scheduling/jobs/plan.ts'
 import { addressedLock } from '../auth/permissions.ts'
@@ -21,7 +20,6 @@ export const nextRun = operation({
   params: api.LockParams,
   body: api.NextRunBody,
   responses: { ok: api.NextRun },
-  versions: [{ feature: 'cron', since: since.schedules }],
   compose: async (call, responder) => {
     const { params, body, auth, backend } = call
     const now = body.now ?? Math.floor(backend.wallClock())
@@ -50,8 +48,7 @@ function historyOf({ runs, reopened, schedule, pause, cursor }: Job): Question['
 /** Returns warnings. A failure must not keep the run from being requested, and the next call announces again. */
 async function announce(call: NextRunCall, dueAt: number | null): Promise<readonly string[]> {
   const { cron, timeZone = 'UTC' } = call.body
-  const version = call.backend.node.replica?.table.version ?? 0
-  const expression = version < since.scheduleExpressions ? null : announceable({ cron, timeZone })
+  const expression = announceable({ cron, timeZone })
   try {
     const body = {
       dueAt: dueAt === null ? null : new Date(dueAt).toISOString(),

@@ -3,7 +3,6 @@ import type { RandomBytes } from '../../access/access-keys.ts'
 import type { Static, TSchema } from 'typebox'
 import type { ErrorCode } from '../../api/errors.ts'
 import type { NoQuery } from '../../api/fields.ts'
-import type { ClusterVersion } from '../../base/ids.ts'
 import type { FinalResult, UnstampedCommand } from '../../node/commands/submission.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 import type { Log } from '../../telemetry/log.ts'
@@ -54,15 +53,6 @@ export interface Call<Params = unknown, Query = unknown, Body = unknown> extends
   readonly backend: Backend
 }
 
-/** A feature that needs a cluster version. Members of an older version would apply the command without the feature. */
-export interface VersionGate<C = Call> {
-  /** For the error message. Its first word is reported as the invalid field. */
-  readonly feature: string
-  readonly since: ClusterVersion
-  /** Whether the call uses the feature. Default: always. */
-  readonly when?: (call: C) => boolean
-}
-
 interface Common<C> extends WithRole {
   /** The operation id in the OpenAPI document and the audit log. */
   readonly name: string
@@ -79,7 +69,6 @@ interface Common<C> extends WithRole {
 /** Changes the lock table through the log. */
 export interface CommandOperation<C = Call> extends Common<C> {
   readonly metric: string
-  readonly versions?: readonly VersionGate<C>[]
   /** Must have no side effects. Throws InvalidRequest if fields contradict each other. */
   readonly command: (call: C) => UnstampedCommand
   /** Default: `resultOf`. */
@@ -96,7 +85,6 @@ export interface ReadOperation<C = Call> extends Common<C>, Partial<Pick<Read, '
 /** Consists of calls to other operations (relay.ts). */
 export interface CompositeOperation<C = Call> extends Common<C> {
   readonly metric: string
-  readonly versions: readonly VersionGate<C>[]
   /** Resolves with the body of the response, or rejects with a ProblemError. */
   readonly compose: (call: C, responder: Pick<Responder, 'isOpen'>) => Promise<object>
 }

@@ -1,7 +1,6 @@
 // The operations that show and retire partition groups. A caller sees a group if it may read all locks under the group's prefix.
 import * as api from '../../api/index.ts'
 import { asLockName } from '../../base/ids.ts'
-import { since } from '../../lockfsm/state/version.ts'
 import { groupNames, summarizeGroups, viewGroup } from '../../lockfsm/views/partitions.ts'
 import { ok } from '../core/responder.ts'
 import { cursorOf, pageOf } from './inputs.ts'
@@ -50,6 +49,5 @@ export const retireGroup = operation({
   requires: { permission: 'hold', on: ({ params }) => `${params.group}/` },
   params: api.GroupParams,
   responses: { empty: api.NoContent },
-  versions: [{ feature: 'retire', since: since.lostGroups }],
   command: ({ params }) => ({ kind: 'retireGroup', group: asLockName(params.group) }),
 })

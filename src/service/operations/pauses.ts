@@ -6,6 +6,7 @@ import type { NameScope } from '../../base/name-scope.ts'
 import { describePause } from '../../base/pause-text.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import * as views from '../../lockfsm/views/pauses.ts'
+import { clusterVersion } from '../core/node-status.ts'
 import { InvalidRequest } from '../core/rejections.ts'
 import { ok } from '../core/responder.ts'
 import { operation } from './operation.ts'
@@ -20,18 +21,15 @@ export const pause = operation({
   requires: { permission: 'operate', on: ({ body }) => ({ whole: requestedScope(body) }) },
   responses: { ok: api.PauseResponse },
   errors: ['quota_exceeded'],
-  versions: [
-    { feature: 'pause', since: since.pauses },
-    // An older member would report this pause as that of a prefix, and could not resume it.
-    { feature: 'exact', since: since.exactPauses, when: ({ body }) => needsExactForm(requestedScope(body)) },
-  ],
   command: (call) => {
     const { body, backend } = call
+    const scope = requestedScope(body)
+    checkScopeVersion(scope, call)
     const isOlderTable = body.durationMs !== undefined && !backend.reads.hasVersion(since.keptPauses)
     if (isOlderTable && body.shorten !== true) rejectShorterPause(call)
     return {
       kind: 'pause',
-      ...requestedScope(body),
+      ...scope,
       durationMs: body.durationMs ?? null,
       reason: body.reason ?? null,
       owner: body.owner ?? null,
@@ -40,6 +38,13 @@ export const pause = operation({
     }
   },
 })
+
+/** Below version 11, a member would report the pause of this lock as that of a prefix, and could not resume it. */
+function checkScopeVersion(scope: NameScope, { backend }: Call): void {
+  if (!needsExactForm(scope) || backend.reads.hasVersion(since.exactPauses)) return
+  const versions = `exact needs cluster version ${since.exactPauses}, and this cluster has ${clusterVersion(backend.node)}`
+  throw new InvalidRequest('exact', `${versions}: upgrade every node, then finalize the upgrade`)
+}
 
 /**
  * Below version 11 the lock table always replaces a pause, so the node checks first. It has passed the read barrier, and
@@ -63,11 +68,11 @@ export const resume = operation({
   query: api.ResumeQuery,
   requires: { permission: 'operate', on: ({ query }) => ({ whole: resumedScope(query) }) },
   responses: { ok: api.ResumeResponse },
-  versions: [
-    { feature: 'resume', since: since.pauses },
-    { feature: 'exact', since: since.exactPauses, when: ({ query }) => needsExactForm(resumedScope(query)) },
-  ],
-  command: ({ query }) => ({ kind: 'resume', ...resumedScope(query) }),
+  command: (call) => {
+    const scope = resumedScope(call.query)
+    checkScopeVersion(scope, call)
+    return { kind: 'resume', ...scope }
+  },
 })
 
 function resumedScope({ scope, exact }: Static<typeof api.ResumeQuery>): NameScope {

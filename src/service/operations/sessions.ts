@@ -5,7 +5,6 @@ import type { ProblemDetails } from '../../api/problem.ts'
 import { asSessionId } from '../../base/ids.ts'
 import type { SessionId } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
-import { since } from '../../lockfsm/state/version.ts'
 import * as views from '../../lockfsm/views/queries.ts'
 import type { AuthContext } from '../auth/authorizer.ts'
 import { JsonLists } from '../core/reads.ts'
@@ -28,13 +27,13 @@ export const openSession = operation({
   body: api.OpenSessionBody,
   responses: { created: api.OpenSessionResponse, ok: api.OpenSessionResponse },
   errors: ['session_ended', 'request_mismatch', 'quota_exceeded'],
-  command: ({ body, idempotencyKey, backend }) => ({
+  command: ({ body, idempotencyKey }) => ({
     kind: 'openSession',
     requestId: requestIdOf(idempotencyKey, body.requestId, { isSessionless: true }),
     ttlMs: body.ttlMs ?? limits.ttlDefaultMs,
     name: body.name ?? null,
     metadata: metadataText(body.metadata),
-    supportsRevoke: body.supportsRevoke === true && backend.reads.hasVersion(since.revoke),
+    supportsRevoke: body.supportsRevoke === true,
   }),
 })
 
@@ -93,16 +92,13 @@ export const closeSession = operation({
   params: api.SessionParams,
   query: api.CloseSessionQuery,
   responses: { empty: api.NoContent },
-  versions: [{ feature: 'revoke', since: since.revoke, when: ({ query }) => query.revoke === 'true' }],
-  command: ({ params, query, backend }) => {
+  command: ({ params, query }) => {
     const session = asSessionId(params.session)
     if (query.revoke === 'true') {
       if (query.force === 'true') throw new InvalidRequest('force', 'cannot be given with `revoke`')
       return { kind: 'revokeRenewals', session, reason: query.reason ?? null }
     }
-    // In cluster versions without lock delays, a plain close is the same as a forced one.
-    const isForced = query.force === 'true' && backend.reads.hasVersion(since.holdingRules)
-    return { kind: isForced ? 'forceCloseSession' : 'closeSession', session }
+    return { kind: query.force === 'true' ? 'forceCloseSession' : 'closeSession', session }
   },
 })
 

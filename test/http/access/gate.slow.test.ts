@@ -259,9 +259,9 @@ t.test('an operator of only some locks cannot use up the quota of another identi
   t.equal((await as('root').lock('acquire', 'team/x', { session })).status, 200)
 })
 
-t.test('a newly bootstrapped cluster grants nothing until its version supports owners', async (t) => {
+t.test('a newly bootstrapped cluster grants nothing until it has its version', async (t) => {
   const { as, node } = await startGuarded(t, team)
   Object.assign(node.replica?.table ?? {}, { version: 1 })
   node.peerVersions.due = () => null
-  isProblem(t, await as('ann').call('POST', '/v1/sessions'), 'no_leader', { detail: /just bootstrapped/ })
+  isProblem(t, await as('ann').call('POST', '/v1/sessions'), 'no_leader', { detail: /is setting its version/ })
 })

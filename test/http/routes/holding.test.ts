@@ -1,7 +1,4 @@
 import t from 'tap'
-import { assert } from '../../../src/base/assert.ts'
-import { asClusterVersion } from '../../../src/base/ids.ts'
-import { since } from '../../../src/lockfsm/state/version.ts'
 import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../../support/http/calling.ts'
 import { startOneMember } from '../../support/http/one-member.ts'
 
@@ -55,7 +52,7 @@ t.test('a lock can have a maximum hold time and a lock delay, both validated', a
 })
 
 t.test('a forced session close applies the lock delays', async (t) => {
-  await using own = await startOneMember({}, { maxVersion: since.holdingRules })
+  await using own = await startOneMember()
   const restsAfter = async (lock: string, query: string): Promise<boolean> => {
     const session = await openSession(own.app)
     tokenOf(await acquire(own.app, lock, { session, lockDelayMs: 600_000 }))
@@ -68,14 +65,4 @@ t.test('a forced session close applies the lock delays', async (t) => {
   isProblem(t, await ask(app, { method: 'DELETE', url: '/v1/sessions/s-1?force=yes' }), 'invalid_request', {
     field: 'force',
   })
-})
-
-t.test('a forced session close is a plain one in a cluster version without lock delays', async (t) => {
-  await using own = await startOneMember({}, { maxVersion: asClusterVersion(since.holdingRules - 1) })
-  const { replica } = own.node
-  assert(replica !== null, 'the member is ready')
-  const session = await openSession(own.app)
-  const call = t.capture(replica, 'call', replica.call.bind(replica))
-  t.match(await ask(own.app, { method: 'DELETE', url: `/v1/sessions/${session}?force=true` }), { status: 204 })
-  t.match(call.args(), [[{ command: { kind: 'closeSession', session } }]])
 })

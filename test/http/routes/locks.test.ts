@@ -12,7 +12,6 @@ import {
   tokenOf,
 } from '../../support/http/calling.ts'
 import { asIndex } from '../../../src/base/ids.ts'
-import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { serveReplica, startOneMember } from '../../support/http/one-member.ts'
 
 const member = await startOneMember()
@@ -312,14 +311,4 @@ t.test('a request without a session can be polled, and keeps its queue position'
   const granted = tokenOf(await acquire(app, 'polled', asked))
   await release(app, 'polled', { token: granted })
   t.ok(tokenOf(await second) > granted)
-})
-
-t.test('features of a newer cluster version are rejected until the cluster has that version', async (t) => {
-  const old = await serveReplica({ table: createState(defaultLimits) })
-  t.teardown(() => old.close())
-  for (const [field, value] of Object.entries({ minHoldMs: 1, pollMs: 1 }))
-    isProblem(t, await acquire(old, 'early', { [field]: value }), 'invalid_request', {
-      field,
-      detail: /version 2.*has 1/,
-    })
 })

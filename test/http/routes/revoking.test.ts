@@ -1,5 +1,4 @@
 import t from 'tap'
-import { asClusterVersion } from '../../../src/base/ids.ts'
 import { startGuarded } from '../../support/http/guarded.ts'
 import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../../support/http/calling.ts'
 import { LineClient } from '../mux/line-client.ts'
@@ -60,25 +59,6 @@ t.test('a session that is closed with `revoke` keeps its locks', async (t) => {
   t.match((await get(app, `/v1/sessions/${session}`)).body, { revoked: true, reason: 'gone', holds: [{ lock: 'z' }] })
   isProblem(t, await acquire(app, 'other', { session }), 'session_ended', { revoked: true })
 })
-
-t.test(
-  'before cluster version 5 nothing is revoked, and a session that is opened then counts as an older one',
-  async (t) => {
-    await using own = await startOneMember()
-    const setVersion = (version: number) =>
-      Object.assign(own.node.replica?.table ?? {}, { version: asClusterVersion(version) })
-    tokenOf(await acquire(own.app, 'ready'))
-    Object.assign(own.node.peerVersions, { isFirstUpgradePending: () => false, due: () => null })
-    setVersion(4)
-    const session = String((await post(own.app, '/v1/sessions', { supportsRevoke: true })).body['session'])
-    tokenOf(await acquire(own.app, 'x', { session }))
-    isProblem(t, await post(own.app, lockPath('x', 'revoke'), {}), 'invalid_request', { field: 'revoke' })
-    const closed = await ask(own.app, { method: 'DELETE', url: `/v1/sessions/${session}?revoke=true` })
-    isProblem(t, closed, 'invalid_request', { field: 'revoke' })
-    setVersion(5)
-    t.match((await post(own.app, lockPath('x', 'revoke'), {})).body, { sessions: [{ session }] })
-  },
-)
 
 t.test('revoking a whole session needs the permission to operate on all locks, and is audited', async (t) => {
   const { as, acts } = await startGuarded(t, { ann: { hold: ['*'] }, bob: { operate: ['a'] }, eve: { operate: ['*'] } })

@@ -1,9 +1,8 @@
 // Tests how the API reports versions: the releases of the members, the cluster version, and errors when an upgrade is
 // finalized.
 import t from 'tap'
-import { asNodeId, asClusterVersion } from '../../../src/base/ids.ts'
-import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
-import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
+import { asNodeId } from '../../../src/base/ids.ts'
+import { newestClusterVersion, oldestServedVersion } from '../../../src/lockfsm/state/version.ts'
 import type { FinalizeCall, FinalizeResult } from '../../../src/node/operators/finalizations.ts'
 import { acquire, ask, eventually, get, isProblem, post, release, tokenOf } from '../../support/http/calling.ts'
 import { serveReplica, startOneMember } from '../../support/http/one-member.ts'
@@ -23,12 +22,12 @@ t.test('a new cluster on the current release has the newest version, and there i
 
 t.test('a failed finalization names the member that blocks the upgrade, and what to do', async (t) => {
   const n3 = asNodeId('n3')
-  const old = { release: '0.1.0', maxVersion: asClusterVersion(1) }
+  const old = { release: '1.3.0', maxVersion: oldestServedVersion }
   const cases: readonly (readonly [FinalizeResult, code: ErrorCode, detail: RegExp])[] = [
     [
       { kind: 'missing', member: n3, releaseInfo: old, isConnected: true },
       'upgrade_incomplete',
-      /n3 runs Holdfast 0\.1\.0/,
+      /n3 runs Holdfast 1\.3\.0/,
     ],
     [
       {
@@ -62,41 +61,22 @@ t.test('a failed finalization names the member that blocks the upgrade, and what
   }
 })
 
-t.test(
-  'a starting node does not reject a request as too new, because it does not know the cluster version yet',
-  async (t) => {
-    const lock = createState(defaultLimits)
-    for (const fields of [{ minHoldMs: 1000 }, { pollMs: 1000 }, { mode: 'shared' }, { limit: 2 }]) {
-      const starting = await serveReplica({
-        table: lock,
-        fitness: {
-          canStartRequests: false,
-          whyNoRequests: () => 'this node is starting',
-          canServeClients: false,
-          obstacle: () => null,
-        },
-      })
-      isProblem(t, await acquire(starting, 'early', fields), 'no_leader', { detail: /nothing was done.*is starting/ })
-      await starting.close()
-      const ready = await serveReplica({ table: lock })
-      isProblem(t, await acquire(ready, 'early', fields), 'invalid_request', { detail: /needs cluster version [23]/ })
-      await ready.close()
-    }
-  },
-)
-
-t.test('a newly bootstrapped cluster without its version does not reject a request as too new', async (t) => {
+t.test('below the oldest served version, a node is not ready and serves only reads', async (t) => {
   await using member = await startOneMember()
-  Object.assign(member.node.replica?.table ?? {}, { version: 1 })
-  member.node.peerVersions.due = () => null
-  isProblem(t, await acquire(member.app, 'early', { once: 'monday' }), 'no_leader', { detail: /just bootstrapped/ })
+  const { app, node } = member
+  await eventually(async () => (node.replica?.fitness.canServeClients === true ? true : null))
+  Object.assign(node.replica?.table ?? {}, { version: oldestServedVersion - 1 })
+  node.peerVersions.due = () => null
+  isProblem(t, await acquire(app, 'early'), 'no_leader', { detail: /is setting its version/ })
+  t.match(await get(app, '/readyz'), { status: 503, body: { detail: /is setting its version/ } })
+  t.match(await get(app, '/v1/locks/early'), { status: 200, body: { holders: [] } })
 })
 
-t.test('a newly bootstrapped node is ready only with its version, unless a member blocks that', async (t) => {
+t.test('a newly bootstrapped node is ready only with the newest version, unless a member blocks that', async (t) => {
   await using member = await startOneMember()
   const { replica, peerVersions } = member.node
   await eventually(async () => (replica?.fitness.canServeClients === true ? true : null))
-  Object.assign(replica?.table ?? {}, { version: 1 })
+  Object.assign(replica?.table ?? {}, { version: oldestServedVersion })
   t.match(replica?.fitness.obstacle(), { reason: /just bootstrapped/ })
   peerVersions.due = () => null
   t.equal(replica?.fitness.obstacle(), null)

@@ -1,7 +1,7 @@
 // Tests the two calls for schedulers and partition workers one at a time. test/sim/workers has their histories.
 import t from 'tap'
 import { timetableOf } from '../../../src/client/jobs/timetable.ts'
-import { asClusterVersion } from '../../../src/base/ids.ts'
+import { oldestServedVersion } from '../../../src/lockfsm/state/version.ts'
 import { memberLockOf } from '../../../src/base/partition-groups.ts'
 import { findRoute } from '../../../src/http/mux/router.ts'
 import { runNameOf } from '../../../src/scheduling/jobs/timetable.ts'
@@ -20,7 +20,7 @@ import type { Answer } from '../../support/http/calling.ts'
 import { startGuarded } from '../../support/http/guarded.ts'
 import { startOneMember } from '../../support/http/one-member.ts'
 
-const member = await startOneMember({}, { maxVersion: asClusterVersion(7) })
+const member = await startOneMember({}, { maxVersion: oldestServedVersion })
 const { app } = member
 t.teardown(() => member[Symbol.asyncDispose]())
 

@@ -21,7 +21,7 @@ function setUp(preferredLeaders: readonly NodeId[]) {
   const raft = { members: ids, voters: ids, currentTerm: 1, role: { kind: 'leader', transfer: null as object | null } }
   const state = { leader: n1, rounds: 0, unfit: new Set<NodeId>(), obstacles: new Map<NodeId, string>() }
   const list = preferredLeaders.map((member) => ({ member, waitMs: 10_000 }))
-  const statuses = new Map<NodeId, { preferredLeaders: readonly PreferredLeader[] | null }>(
+  const statuses = new Map<NodeId, { preferredLeaders: readonly PreferredLeader[] }>(
     ids.map((id) => [id, { preferredLeaders: list }]),
   )
   const transfers: string[] = []
@@ -142,7 +142,7 @@ t.test('the leader logs each obstacle once, and the reason for its transfer', as
 t.test('H93 a member that is not in its own list does not take over, and the difference is logged', async (t) => {
   const { statuses, transfers, pass, logged } = setUp([n2, n3])
   statuses.set(n2, { preferredLeaders: [{ member: n1, waitMs: 10_000 }] })
-  statuses.set(n3, { preferredLeaders: null })
+  statuses.set(n3, { preferredLeaders: [] })
   pass(60_000)
   t.same(transfers, [])
   t.match(logged('warn'), [/^--preferred-leaders is n2,n3 on this node, but n2 has n1 and n3 has none\./])
@@ -174,6 +174,6 @@ t.test("a leader's successor is the running voter with the shortest wait in that
   t.same(await successorOf(n1), later)
   statuses.set(n2, { preferredLeaders: [] })
   t.same(await successorOf(n1), sooner, 'a member that is down takes over after its return')
-  statuses.set(n1, { preferredLeaders: null })
-  t.equal(await successorOf(n1), null, 'an earlier release never hands over')
+  statuses.set(n1, { preferredLeaders: [] })
+  t.equal(await successorOf(n1), null, 'a leader without a list never hands over')
 })

@@ -1,8 +1,9 @@
 // Builds handshakes for the members of a bootstrapped three-node cluster.
-import { firstRelease, protocolVersion } from '../../../src/codec/handshake.ts'
+import { protocolVersion } from '../../../src/codec/handshake.ts'
 import type { Handshake } from '../../../src/codec/handshake.ts'
 import { asClusterId, asDiskId, asIndex, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
 import type { DiskId, NodeId } from '../../../src/base/ids.ts'
+import { oldestServedVersion } from '../../../src/lockfsm/state/version.ts'
 
 export function handshakeFrom(node: NodeId, { epoch = 1, diskId = 'i' } = {}): Handshake {
   const clusterId = asClusterId('c'.repeat(32))
@@ -16,7 +17,7 @@ export function handshakeFrom(node: NodeId, { epoch = 1, diskId = 'i' } = {}): H
     httpUrl: `http://${node}`,
     disk: { term: asTerm(0), lastIndex: asIndex(0) },
     bootstrap,
-    releaseInfo: firstRelease,
+    releaseInfo: { release: '1.3.0', maxVersion: oldestServedVersion },
     now: null,
     address: null,
     memberSince: asIndex(0),

@@ -1,11 +1,11 @@
 // Tests how a new disk replaces a lost one in a bootstrapped cluster: what its node stores, and in which order.
 import t from 'tap'
 import { hashRecord, expiredKeyRanges } from '../../../src/codec/record.ts'
-import { firstRelease } from '../../../src/codec/handshake.ts'
 import type { Handshake } from '../../../src/codec/handshake.ts'
 import { asClusterId, asDiskId, asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
+import { oldestServedVersion } from '../../../src/lockfsm/state/version.ts'
 import { defaultCompaction } from '../../../src/node/checkpoints/compaction.ts'
 import { HoldfastNode } from '../../../src/node/node.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
@@ -63,7 +63,7 @@ class Harness {
         raft: defaultRaftOptions,
         compaction: defaultCompaction,
         diskLowBytes: 0,
-        releaseInfo: firstRelease,
+        releaseInfo: { release: '1.3.0', maxVersion: oldestServedVersion },
         finalizeAfterMs: 0,
         restored: null,
       },

@@ -32,13 +32,6 @@ function accepted(term: number, matchIndex: number): Message {
   return { kind: 'appendAccepted', term: asTerm(term), round: 1, matchIndex: asIndex(matchIndex) }
 }
 
-/** n2 says that it has no such entry. */
-function denied(term: number, index: number): Message {
-  const rejectedIndex = asIndex(index)
-  const hintIndex = asIndex(index - 1)
-  return { kind: 'appendRejected', term: asTerm(term), round: 1, rejectedIndex, hintIndex, hintTerm: asTerm(term) }
-}
-
 /** Histories in which n2, in epoch 1, has acknowledged the log of term 5 up to entry 100. */
 function histories(): PeerHistories {
   const known = new PeerHistories([])
@@ -132,17 +125,6 @@ t.test('an acknowledgment belongs to the process of the latest handshake', async
   t.equal(known.validatePeer(restartHandshake({ epoch: 3, lastIndex: 149 }), null), 'lost_data')
 })
 
-t.test('a process that reports its log end is not checked by single responses, in any handshake order', async (t) => {
-  const known = histories()
-  known.peerAccepted(n2, disk, asProcessEpoch(2), true)
-  known.peerAccepted(n2, disk, asProcessEpoch(2), false)
-  known.onMessage(n2, accepted(5, 100))
-  t.ok(known.onMessage(n2, denied(5, 50)))
-  known.peerAccepted(n2, disk, asProcessEpoch(3), false)
-  known.onMessage(n2, accepted(5, 100))
-  t.notOk(known.onMessage(n2, denied(5, 50)), 'another process may have another program')
-})
-
 t.test('acknowledgments from a peer without a handshake are ignored', async (t) => {
   const known = new PeerHistories([])
   known.onMessage(n2, accepted(5, 100))
@@ -183,17 +165,5 @@ t.test(
     t.equal(again.validatePeer(restartHandshake({ lastIndex: 99 }), null), 'lost_data')
     again.onMessage(n2, accepted(5, 101))
     t.equal(again.takeChanges()?.[0]?.ackIndex, 101)
-  },
-)
-
-t.test(
-  'a 0.1.0 member that has become leader is not suspected of data loss when it rejects a late append',
-  async (t) => {
-    const known = new PeerHistories([])
-    known.peerAccepted(n2, disk, asProcessEpoch(1), false)
-    known.onMessage(n2, accepted(5, 100))
-    const position = { prevLogIndex: asIndex(100), prevLogTerm: asTerm(5), leaderCommit: asIndex(100) }
-    known.onMessage(n2, { kind: 'appendEntries', term: asTerm(6), round: 1, entries: [], ...position })
-    t.ok(known.onMessage(n2, denied(6, 100)))
   },
 )

@@ -1,8 +1,7 @@
 // Tests when the leader may upgrade the cluster version, given the members' releases and the operator's overrides.
 import t from 'tap'
-import { firstRelease } from '../../../src/codec/handshake.ts'
 import type { ReleaseInfo } from '../../../src/codec/handshake.ts'
-import { asClusterVersion, asNodeId, firstClusterVersion } from '../../../src/base/ids.ts'
+import { asClusterVersion, asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { PeerVersions } from '../../../src/node/membership/peer-versions.ts'
 import { handshakeFrom } from './handshakes.ts'
@@ -10,7 +9,8 @@ import { handshakeFrom } from './handshakes.ts'
 const n1 = asNodeId('n1')
 const n2 = asNodeId('n2')
 const n3 = asNodeId('n3')
-const newer: ReleaseInfo = { release: '2.0.0', maxVersion: asClusterVersion(2) }
+const older: ReleaseInfo = { release: '1.3.0', maxVersion: asClusterVersion(10) }
+const newer: ReleaseInfo = { release: '2.0.0', maxVersion: asClusterVersion(11) }
 const waitMs = 600_000
 
 /** The view of n1, which runs the newer release, on n2 and n3. */
@@ -27,7 +27,7 @@ class Harness {
   }
 
   get due(): number | null {
-    return this.peerVersions.due(firstClusterVersion)
+    return this.peerVersions.due(older.maxVersion)
   }
 }
 
@@ -35,17 +35,17 @@ t.test(
   'the upgrade is due when all members, including the last, have supported the version for some time',
   async (t) => {
     const harness = new Harness()
-    harness.meet(n2, firstRelease)
+    harness.meet(n2, older)
     harness.meet(n3, newer)
     harness.now = 2 * waitMs
-    t.equal(harness.due, null, 'n2 runs 0.1.0')
+    t.equal(harness.due, null, 'n2 runs 1.3.0')
     harness.meet(n2, newer)
     harness.now += waitMs - 1
     t.equal(harness.due, null)
-    t.equal(harness.peerVersions.dueInMs(firstClusterVersion), 1)
+    t.equal(harness.peerVersions.dueInMs(older.maxVersion), 1)
     harness.now += 1
-    t.equal(harness.due, 2)
-    t.equal(harness.peerVersions.due(asClusterVersion(2)), null, 'there is nothing newer')
+    t.equal(harness.due, 11)
+    t.equal(harness.peerVersions.due(newer.maxVersion), null, 'there is nothing newer')
   },
 )
 
@@ -53,13 +53,13 @@ t.test('a member that rolls back blocks the upgrade, and upgrading it again rest
   const harness = new Harness()
   for (const member of [n2, n3]) harness.meet(member, newer)
   harness.now = waitMs
-  harness.meet(n3, firstRelease)
+  harness.meet(n3, older)
   t.equal(harness.due, null)
   harness.now += waitMs
   harness.meet(n3, newer)
   t.equal(harness.due, null)
   harness.now += waitMs
-  t.equal(harness.due, 2)
+  t.equal(harness.due, 11)
 })
 
 t.test('a member that only restarts does not restart the waiting period', async (t) => {
@@ -67,7 +67,7 @@ t.test('a member that only restarts does not restart the waiting period', async 
   for (const member of [n2, n3]) harness.meet(member, newer)
   harness.now = waitMs
   harness.meet(n3, newer)
-  t.equal(harness.due, 2)
+  t.equal(harness.due, 11)
 })
 
 t.test('H40 an unreachable member blocks the upgrade, because it may return with the older release', async (t) => {
@@ -76,18 +76,18 @@ t.test('H40 an unreachable member blocks the upgrade, because it may return with
   harness.now = waitMs
   harness.cutOff.add(n3)
   t.equal(harness.due, null)
-  t.equal(harness.peerVersions.dueInMs(firstClusterVersion), null)
+  t.equal(harness.peerVersions.dueInMs(older.maxVersion), null)
   harness.cutOff.clear()
-  t.equal(harness.due, 2)
+  t.equal(harness.due, 11)
 })
 
-t.test('a new cluster of newer releases is upgraded immediately, unless a member was seen with 0.1.0', async (t) => {
+t.test('a new cluster of newer releases is upgraded immediately, unless a member was seen with 1.3.0', async (t) => {
   const fresh = new Harness()
   const mixed = new Harness()
   for (const harness of [fresh, mixed]) harness.peerVersions.bootstrapped()
-  mixed.meet(n3, firstRelease)
+  mixed.meet(n3, older)
   for (const harness of [fresh, mixed]) for (const member of [n2, n3]) harness.meet(member, newer)
-  t.equal(fresh.due, 2)
+  t.equal(fresh.due, 11)
   t.equal(mixed.due, null)
 })
 
@@ -104,35 +104,70 @@ t.test('a member with a new disk must report its release again before the versio
   harness.now = waitMs
   const late = handshakeFrom(n3)
   harness.peerVersions.peerAccepted({ ...late, bootstrap: { ...late.bootstrap, bootstrapped: false } })
-  t.equal(harness.due, 2, 'an introduction of the same disk that arrives late takes nothing back')
+  t.equal(harness.due, 11, 'an introduction of the same disk that arrives late takes nothing back')
   const joining = handshakeFrom(n3, { diskId: 'new' })
   harness.peerVersions.peerAccepted({ ...joining, bootstrap: { ...joining.bootstrap, bootstrapped: false } })
   t.equal(harness.peerVersions.releaseOf(n3), null)
   t.equal(harness.due, null)
   harness.peerVersions.peerAccepted({ ...joining, releaseInfo: newer })
   harness.now += waitMs
-  t.equal(harness.due, 2)
+  t.equal(harness.due, 11)
 })
 
 t.test('an operator can exclude a member that is gone, but not one that is connected', async (t) => {
   const harness = new Harness()
   harness.meet(n2, newer)
-  harness.meet(n3, firstRelease)
-  const missing = (without: readonly NodeId[]) => harness.peerVersions.upgradeBlocker(firstClusterVersion, without)
-  t.same(missing([]), { member: n3, releaseInfo: firstRelease, isConnected: true })
-  t.same(missing([n3]), { member: n3, releaseInfo: firstRelease, isConnected: true }, 'n3 still runs')
+  harness.meet(n3, older)
+  const missing = (without: readonly NodeId[]) => harness.peerVersions.upgradeBlocker(older.maxVersion, without)
+  t.same(missing([]), { member: n3, releaseInfo: older, isConnected: true })
+  t.same(missing([n3]), { member: n3, releaseInfo: older, isConnected: true }, 'n3 still runs')
   harness.cutOff.add(n3)
   t.equal(missing([n3]), null)
-  t.equal(harness.peerVersions.commonVersion([n3]), 2)
-  t.equal(harness.peerVersions.commonVersion(), 1)
+  t.equal(harness.peerVersions.commonVersion([n3]), 11)
+  t.equal(harness.peerVersions.commonVersion(), 10)
 })
 
 t.test('a newly bootstrapped cluster has an upgrade pending, unless a member runs an older release', async (t) => {
   const harness = new Harness()
-  t.notOk(harness.peerVersions.isFirstUpgradePending(firstClusterVersion), 'one that is upgraded waits for minutes')
+  t.notOk(harness.peerVersions.isFirstUpgradePending(older.maxVersion), 'one that is upgraded waits for minutes')
   harness.peerVersions.bootstrapped()
-  t.ok(harness.peerVersions.isFirstUpgradePending(firstClusterVersion))
+  t.ok(harness.peerVersions.isFirstUpgradePending(older.maxVersion))
   t.notOk(harness.peerVersions.isFirstUpgradePending(newer.maxVersion))
-  harness.meet(n2, firstRelease)
-  t.notOk(harness.peerVersions.isFirstUpgradePending(firstClusterVersion))
+  harness.meet(n2, older)
+  t.notOk(harness.peerVersions.isFirstUpgradePending(older.maxVersion))
+})
+
+t.test('a cluster below version 10 goes to 10 at once and no further, even while a member is down', async (t) => {
+  const harness = new Harness()
+  harness.meet(n2, newer)
+  harness.cutOff.add(n3)
+  for (const version of [1, 9]) t.equal(harness.peerVersions.due(asClusterVersion(version)), 10)
+  harness.cutOff.clear()
+  harness.meet(n3, newer)
+  t.equal(harness.peerVersions.due(asClusterVersion(9)), 10, 'version 11 keeps its rollback window')
+  t.equal(harness.due, null)
+})
+
+t.test(
+  'a cluster that an older leader keeps below version 10 is explained with the release and the remedy',
+  async (t) => {
+    const harness = new Harness()
+    harness.meet(n2, older)
+    harness.meet(n3, newer)
+    const why = (leader: NodeId | null): string => harness.peerVersions.whyNotServed(asClusterVersion(9), leader)
+    t.match(why(n2), /n2, runs Holdfast 1\.3\.0 at cluster version 9.*2\.0\.0 needs version 10.*finalize-upgrade/)
+    for (const leader of [n1, n3, null]) t.equal(why(leader), 'the cluster is setting its version')
+    harness.peerVersions.bootstrapped()
+    t.equal(why(n2), 'the cluster is setting its version', 'the leader of a new cluster needs no operator')
+  },
+)
+
+t.test('a member with too old a release is reported until it is upgraded, and another node never', async (t) => {
+  const harness = new Harness()
+  harness.peerVersions.peerTooOld(asNodeId('n9'), 'n9 is too old')
+  t.equal(harness.peerVersions.whyMemberIsTooOld(), null)
+  harness.peerVersions.peerTooOld(n2, 'n2 is too old')
+  t.equal(harness.peerVersions.whyMemberIsTooOld(), 'n2 is too old')
+  harness.meet(n2, older)
+  t.equal(harness.peerVersions.whyMemberIsTooOld(), null)
 })

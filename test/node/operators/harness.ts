@@ -25,7 +25,7 @@ export class OperatorHarness {
   readonly transfers: Transfers
   readonly replacements: Replacements
   readonly finalizations: Finalizations
-  readonly table = createState(defaultLimits)
+  readonly table = { ...createState(defaultLimits), version: asClusterVersion(10) }
   readonly peerVersions: PeerVersions
   readonly deps: OperatorDeps
   readonly cutOff = new Set<NodeId>()
@@ -37,7 +37,7 @@ export class OperatorHarness {
       transferRejected: (reason) => this.transfers.rejected(reason),
     })
     const { host, core } = this.cores
-    const releaseInfo = { release: '2.0.0', maxVersion: asClusterVersion(2) }
+    const releaseInfo = { release: '2.0.0', maxVersion: asClusterVersion(11) }
     this.peerVersions = new PeerVersions(
       { self, releaseInfo, finalizeAfterMs: 1000 },
       { now: () => host.now(), members: () => members, isConnected: (member) => !this.cutOff.has(member) },
@@ -50,7 +50,7 @@ export class OperatorHarness {
       table: this.table,
       peerVersions: this.peerVersions,
       leader: () => this.leader,
-      isConnected: () => true,
+      isConnected: (member) => !this.cutOff.has(member),
       read: (request) => this.read(request),
       send: (to, frame) => {
         const { kind, ...fields } = frame

@@ -2,7 +2,6 @@
 // the same process epoch.
 import t from 'tap'
 import type { Test } from 'tap'
-import { decodeFrame, encodeFrame } from '../../../src/codec/frame.ts'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { Machine } from '../machines/machine.ts'
 import { Script } from '../world/script.ts'
@@ -69,25 +68,6 @@ t.test('a voter that was reverted to before its vote exits before it can vote ag
   voter.resume()
   ends(t, script, voter)
 })
-
-t.test(
-  'a reverted follower of 0.1.0, whose handshake omits its last index, is detected when it rejects entries that it had',
-  async (t) => {
-    const script = new Script()
-    script.world.network.alter = (_from, _to, bytes) => {
-      const frame = decodeFrame(bytes)
-      if (frame.kind !== 'hello' && frame.kind !== 'welcome') return [bytes]
-      return [encodeFrame({ ...frame, from: { ...frame.from, now: null } })]
-    }
-    const [b, c] = script.bootstrap().followers
-    if (b === undefined || c === undefined) throw new Error('two followers')
-    work(script, c, 3)
-    script.until(() => script.isSettled, 'all is acknowledged')
-    revert(script, b, 4)
-    ends(t, script, b)
-    t.ok(script.hold(c), 'the others go on')
-  },
-)
 
 t.test('a machine that was resumed where it had stopped is not rejected', async (t) => {
   const { script, b, c } = settled()

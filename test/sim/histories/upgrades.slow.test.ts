@@ -1,4 +1,4 @@
-// Rolling upgrades from 0.2.0, step by step: rollback, finalization, and members that are left behind.
+// Rolling upgrades from 1.3.0, step by step: rollback, finalization, and members that are left behind.
 import t from 'tap'
 import type { ReleaseInfo } from '../../../src/codec/handshake.ts'
 import type { Machine } from '../machines/machine.ts'
@@ -38,7 +38,7 @@ function versionOf(script: Script): number {
   return script.world.lockChecks.state.version
 }
 
-t.test('a cluster of 0.2.0 is upgraded, rolled back, upgraded again and finalized while a lock is held', async (t) => {
+t.test('a cluster of 1.3.0 is upgraded, rolled back, upgraded again and finalized while a lock is held', async (t) => {
   const script = bootstrap([previousRelease, previousRelease, previousRelease])
   const { machines } = script.world
   const { token } = script.hold(script.leader, { ttlMs: 600_000 })
@@ -46,7 +46,7 @@ t.test('a cluster of 0.2.0 is upgraded, rolled back, upgraded again and finalize
   restart(script, machines, previousRelease)
   restart(script, machines.slice(1), newestRelease)
   script.advance(2 * finalizeAfterMs)
-  t.equal(versionOf(script), previousRelease.maxVersion, 'one member still runs 0.2.0')
+  t.equal(versionOf(script), previousRelease.maxVersion, 'one member still runs 1.3.0')
 
   restart(script, machines.slice(0, 1), newestRelease)
   script.advance(finalizeAfterMs / 2)
@@ -56,7 +56,7 @@ t.test('a cluster of 0.2.0 is upgraded, rolled back, upgraded again and finalize
   t.equal(script.read(script.follower), token)
 })
 
-t.test('H40 a member that missed the finalization is rejected with 0.2.0 and admitted once upgraded', async (t) => {
+t.test('H40 a member that missed the finalization is rejected with 1.3.0 and admitted once upgraded', async (t) => {
   const script = bootstrap([previousRelease, previousRelease, previousRelease])
   const absent = script.follower
   const others = script.world.machines.filter((machine) => machine !== absent)
@@ -69,7 +69,10 @@ t.test('H40 a member that missed the finalization is rejected with 0.2.0 and adm
   const { token } = script.hold(script.leader, { ttlMs: 600_000 })
   script.advance(5000)
   t.equal(script.replicaOf(absent).leader, null)
-  t.match(script.lines.join('\n'), /rejected this node: other_members/)
+  t.match(
+    script.lines.join('\n'),
+    /rejected this node: other_members.*1\.3\.0, which does not support cluster version 11/,
+  )
   restart(script, [absent], newestRelease)
   t.equal(script.read(absent), token)
 })

@@ -2,7 +2,6 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { assert } from '../../../src/base/assert.ts'
-import { asClusterVersion } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { SharedServers } from '../calls/servers.ts'
 import { hungMs, SlowCluster } from './cluster.ts'
@@ -67,21 +66,20 @@ t.test('H90 L4 with round trips of 600 ms, the leader serves overlapping reads b
   t.ok(longestMs < 1000, `the slowest read takes ${longestMs} ms`)
 })
 
-for (const version of [6, 7])
-  t.test(`H91 a follower that applies nothing ends its waits and streams, in cluster version ${version}`, async (t) => {
-    const { cluster, time, a, b, c, http } = await start(t, { maxVersion: asClusterVersion(version) })
-    const wait = cluster.http(b, '/v1/locks/held/acquire', { waitMs: 60_000 })
-    await http(b, '/v1/events?lock=held')
-    t.equal(cluster.replicaOf(b)?.events.listeners, 1)
-    cluster.inject(b, { kind: 'disk', writeMs: hungMs })
-    await cluster.finish(writeEntries(cluster, 260))
-    await time.advance(7000)
-    t.match(await Promise.race([wait, Promise.resolve(null)]), { status: 503, body: { code: 'outcome_unknown' } })
-    t.equal(cluster.replicaOf(b)?.events.listeners, 0)
-    t.match(await http(b, '/readyz'), { status: 503, body: { detail: /cannot keep up.*disk/ } })
-    const detail = version === 7 ? /is not ready \(slow disk\)$/ : /is not ready$/
-    t.match(await http(a, `/v1/cluster/members/${c}/can-stop`), { status: 409, body: { detail } })
-  })
+t.test('H91 a follower that applies nothing ends its waits and streams', async (t) => {
+  const { cluster, time, a, b, c, http } = await start(t)
+  const wait = cluster.http(b, '/v1/locks/held/acquire', { waitMs: 60_000 })
+  await http(b, '/v1/events?lock=held')
+  t.equal(cluster.replicaOf(b)?.events.listeners, 1)
+  cluster.inject(b, { kind: 'disk', writeMs: hungMs })
+  await cluster.finish(writeEntries(cluster, 260))
+  await time.advance(7000)
+  t.match(await Promise.race([wait, Promise.resolve(null)]), { status: 503, body: { code: 'outcome_unknown' } })
+  t.equal(cluster.replicaOf(b)?.events.listeners, 0)
+  t.match(await http(b, '/readyz'), { status: 503, body: { detail: /cannot keep up.*disk/ } })
+  const detail = /is not ready \(slow disk\)$/
+  t.match(await http(a, `/v1/cluster/members/${c}/can-stop`), { status: 409, body: { detail } })
+})
 
 t.test('H91 a follower that hears the leader but cannot dial it is unready until it can', async (t) => {
   const { cluster, time, a, b, http } = await start(t)

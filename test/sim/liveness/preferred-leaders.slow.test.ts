@@ -3,7 +3,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { assert } from '../../../src/base/assert.ts'
-import { asClusterVersion, asNodeId } from '../../../src/base/ids.ts'
+import { asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { SharedServers } from '../calls/servers.ts'
 import { hungMs, SlowCluster } from './cluster.ts'
@@ -235,9 +235,8 @@ for (const [subject, lists, expected] of [
     t.same(new Set(warnings.map(({ node }) => node).sort()), new Set(cluster.ids))
   })
 
-t.test('a preferred node takes over beside a node of an earlier release, which never does itself', async (t) => {
-  const earlier = { maxVersion: asClusterVersion(8), preferredLeaders: [] }
-  const { targets, untilLeads } = await start(t, { preferredLeaders: [n1, n2], overrides: [earlier] })
+t.test('a preferred node takes over beside a node without a list, which never does itself', async (t) => {
+  const { targets, untilLeads } = await start(t, { preferredLeaders: [n1, n2], overrides: [{ preferredLeaders: [] }] })
   await untilLeads(n2)
   t.same(targets(), [n2])
 })

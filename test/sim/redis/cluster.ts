@@ -1,7 +1,7 @@
 // Three real nodes on virtual time, each with its service and the real code of the Redis port. They can be paused,
 // crashed and partitioned, and the links between them can be held back in one direction.
 import { asLockName, asNodeId } from '../../../src/base/ids.ts'
-import type { ClusterVersion, NodeId } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { readKey } from '../../../src/lockfsm/views/keys.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
 import { Sandbox } from '../../../src/redis/scripts/sandbox.ts'
@@ -77,7 +77,7 @@ export class RedisCluster {
   readonly #held = new Set<(from: NodeId, to: NodeId) => boolean>()
   readonly #network = new MemoryNetwork({ isCut: (from, to) => [...this.#held].some((holds) => holds(from, to)) })
 
-  static async start(seed: number, maxVersion?: ClusterVersion): Promise<RedisCluster> {
+  static async start(seed: number): Promise<RedisCluster> {
     const cluster = new RedisCluster()
     const { time, nodes } = cluster
     const network = {
@@ -85,7 +85,7 @@ export class RedisCluster {
         cluster.evidence.observe(cluster.#network.wireOf(process), process, cluster.#transmit),
       processEnded: (process: MemberProcess) => cluster.#network.processEnded(process),
     }
-    const shared = { members, maxVersion, raft: defaultRaftOptions, chance: createSeededRandom(seed) }
+    const shared = { members, raft: defaultRaftOptions, chance: createSeededRandom(seed) }
     for (const id of members) {
       const party = new VirtualProcess(id, time)
       nodes.push(new RedisNode(await Member.create({ ...shared, id, time: party, network }), party))

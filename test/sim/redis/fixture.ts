@@ -10,8 +10,8 @@ import type { Wire } from './wire.ts'
 export const acquire = ['SET', 'x', 'alice', 'NX']
 export const release = ['DELEX', 'x', 'IFEQ', 'alice']
 
-export async function start(t: Test, version = newestClusterVersion) {
-  const cluster = await RedisCluster.start(1, version)
+export async function start(t: Test) {
+  const cluster = await RedisCluster.start(1)
   t.teardown(() => cluster.remove())
   const { time, leader } = cluster
   const [follower, other] = cluster.nodes.filter((node) => node !== leader)
@@ -35,9 +35,9 @@ export async function start(t: Test, version = newestClusterVersion) {
     return cluster.read('x').value
   }
 
-  // A key with a TTL keeps cluster time running. Version 5 can only limit commands once it has passed 20 seconds.
+  // A key with a TTL keeps cluster time running.
   await callAt(leader, ['SET', 'clock', 'running', 'NX', 'EX', 600])
-  await time.advance(version < newestClusterVersion ? 21_000 : 200)
-  t.equal(leader.member.node?.replica?.table.version, version)
+  await time.advance(200)
+  t.equal(leader.member.node?.replica?.table.version, newestClusterVersion)
   return { cluster, time, leader, follower, other, call, open, callAt, settledValue }
 }

@@ -2,51 +2,47 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { assert } from '../../../src/base/assert.ts'
-import { asClusterVersion } from '../../../src/base/ids.ts'
-import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import { stallDisk } from './cluster.ts'
 import { acquire, release, start } from './fixture.ts'
 
 /** From this timeout on, a client is protected even if its close is lost. */
 const shortestTimeoutMs = 1500
 
-for (const version of [newestClusterVersion, asClusterVersion(5)]) {
-  for (const role of ['leader', 'follower'] as const)
-    t.test(`H82 a release that waited at a paused ${role} spares the next grant, in version ${version}`, async (t) => {
-      const world = await start(t, version)
-      const { other, call, callAt, open, settledValue } = world
-      const wire = await open(world[role])
-      await call(wire, acquire)
-      world[role].party.pause()
-      t.equal(await call(wire, release, shortestTimeoutMs), 'timeout')
-      t.same([await callAt(other, release), await callAt(other, acquire)], [':1', '+OK'])
-      world[role].party.resume()
-      t.equal(await settledValue(), 'alice')
-    })
-
-  t.test(`H83 an acquire that is delayed on its way to the leader has no effect, in version ${version}`, async (t) => {
-    const { cluster, leader, follower, call, callAt, open, settledValue } = await start(t, version)
-    const wire = await open(follower)
-    const deliver = cluster.hold(follower, leader)
-    t.equal(await call(wire, acquire, shortestTimeoutMs), 'timeout')
-    t.equal(await callAt(leader, release), ':0')
-    deliver()
-    t.equal(await settledValue(), null)
+for (const role of ['leader', 'follower'] as const)
+  t.test(`H82 a release that waited at a paused ${role} spares the next grant`, async (t) => {
+    const world = await start(t)
+    const { other, call, callAt, open, settledValue } = world
+    const wire = await open(world[role])
+    await call(wire, acquire)
+    world[role].party.pause()
+    t.equal(await call(wire, release, shortestTimeoutMs), 'timeout')
+    t.same([await callAt(other, release), await callAt(other, acquire)], [':1', '+OK'])
+    world[role].party.resume()
+    t.equal(await settledValue(), 'alice')
   })
 
-  t.test(`H83 an acquire is not carried into the next term, in version ${version}`, async (t) => {
-    const { cluster, leader, other, call, callAt, open, settledValue } = await start(t, version)
-    const wire = await open(leader)
-    const deliver = [cluster.hold(leader, null), cluster.hold(null, leader)]
-    void wire.call(acquire)
-    // Cluster time stands still until the next leader commits, so only the term shows that the command is old.
-    await cluster.time.until(() => cluster.leader !== leader && cluster.leader !== null, 'there is a new leader')
-    t.equal(await callAt(other, release), ':0')
-    for (const each of deliver) each()
-    t.equal(await settledValue(), null)
-    t.equal(await call(wire, ['PING']), 'closed')
-  })
-}
+t.test('H83 an acquire that is delayed on its way to the leader has no effect', async (t) => {
+  const { cluster, leader, follower, call, callAt, open, settledValue } = await start(t)
+  const wire = await open(follower)
+  const deliver = cluster.hold(follower, leader)
+  t.equal(await call(wire, acquire, shortestTimeoutMs), 'timeout')
+  t.equal(await callAt(leader, release), ':0')
+  deliver()
+  t.equal(await settledValue(), null)
+})
+
+t.test('H83 an acquire is not carried into the next term', async (t) => {
+  const { cluster, leader, other, call, callAt, open, settledValue } = await start(t)
+  const wire = await open(leader)
+  const deliver = [cluster.hold(leader, null), cluster.hold(null, leader)]
+  void wire.call(acquire)
+  // Cluster time stands still until the next leader commits, so only the term shows that the command is old.
+  await cluster.time.until(() => cluster.leader !== leader && cluster.leader !== null, 'there is a new leader')
+  t.equal(await callAt(other, release), ':0')
+  for (const each of deliver) each()
+  t.equal(await settledValue(), null)
+  t.equal(await call(wire, ['PING']), 'closed')
+})
 
 t.test('H82 a command that waited in the backlog of a paused node has no effect', async (t) => {
   const { cluster, leader, follower, call, callAt, settledValue } = await start(t)

@@ -1,8 +1,6 @@
 // Runs seeds of the Redis simulation: lock libraries contend while one fault follows another. The checks take the
 // clients' side, because the log of a cluster that executes an abandoned command is perfectly consistent.
 import { assert } from '../../../src/base/assert.ts'
-import { asClusterVersion } from '../../../src/base/ids.ts'
-import { since } from '../../../src/lockfsm/state/version.ts'
 import { HarnessError, rethrowHarnessError } from '../../support/harness-error.ts'
 import { createRandom } from '../../support/random.ts'
 import type { Random } from '../../support/random.ts'
@@ -77,14 +75,12 @@ const allFaults: Profile = {
   overlappingMax: 3,
   durationMs: (random) => (random.chance(0.7) ? random.between(2200, 3500) : random.between(50, 1200)),
 }
-/** An old cluster does not limit a delayed command across a reelection, which overlapping faults can cause. */
-const oldVersion: Profile = { ...allFaults, overlappingMax: 1 }
 
 /** Rejects if a guarantee is violated. */
 export async function runRedisSeed(seed: number, print: (line: string) => void = () => {}): Promise<RedisCounts> {
   const random = createRandom(`redis ${seed}`)
-  const profile = random.pick([shortStalls, longStalls, slowDisks, allFaults, allFaults, oldVersion])
-  const cluster = await (profile === oldVersion ? startOldCluster(seed) : RedisCluster.start(seed))
+  const profile = random.pick([shortStalls, longStalls, slowDisks, allFaults, allFaults, allFaults])
+  const cluster = await RedisCluster.start(seed)
   const log = (line: string): void => print(`${(cluster.time.now() / 1000).toFixed(3)} ${line}`)
   const { hasNetworkFaults } = profile
   const depsOf = (value: string) => ({ cluster, log, value, hasNetworkFaults, random: random.fork(value) })
@@ -147,15 +143,6 @@ export async function runRedisSeed(seed: number, print: (line: string) => void =
   } finally {
     await cluster.remove()
   }
-}
-
-/** The last version that limits a command by backdating it, which works only once cluster time has passed 20 seconds. */
-async function startOldCluster(seed: number): Promise<RedisCluster> {
-  const cluster = await RedisCluster.start(seed, asClusterVersion(since.keyValidity - 1))
-  assert(cluster.leader !== null, 'L3: a new cluster has no leader')
-  void cluster.connect(cluster.leader).call(['SET', 'clock', 'running', 'EX', 600])
-  await cluster.time.advance(21_000)
-  return cluster
 }
 
 interface FaultDeps {

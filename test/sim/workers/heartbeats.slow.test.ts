@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
-import { asClusterVersion } from '../../../src/base/ids.ts'
+import { oldestServedVersion } from '../../../src/lockfsm/state/version.ts'
 import type { ClusterOptions } from '../liveness/cluster.ts'
 import { leaderOf } from '../liveness/run.ts'
 import { Group, sizesOf, untilAborted } from './group.ts'
@@ -19,7 +19,7 @@ const startsIn = (log: readonly string[]): string[] => log.filter((line) => line
 const lockOf = (partition: unknown): string => `/v1/locks/orders%2Fpartitions%2F${String(partition)}`
 
 t.test('workers of both kinds balance with the fewest moves, before the upgrade is finalized', async (t) => {
-  const group = await start(t, { nodes: 3, maxVersion: asClusterVersion(7) })
+  const group = await start(t, { nodes: 3, maxVersion: oldestServedVersion })
   const count = 12
   const a = group.join('a', { count })
   const b = group.joinNode('b', { count })

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
-import { asClusterVersion } from '../../../src/base/ids.ts'
+import { oldestServedVersion } from '../../../src/lockfsm/state/version.ts'
 import type { RunWork } from '../../../src/client/index.ts'
 import { runNameOf } from '../../../src/scheduling/jobs/timetable.ts'
 import type { ClusterOptions } from '../liveness/cluster.ts'
@@ -16,7 +16,7 @@ const cron = '*/10 * * * * *'
 
 /** Starts a cluster, five seconds before a run is due. Runs are numbered from that one. */
 async function start(t: Test, options: Partial<ClusterOptions> = {}) {
-  const world = await Group.start({ maxVersion: asClusterVersion(7), ...options })
+  const world = await Group.start({ maxVersion: oldestServedVersion, ...options })
   const { cluster } = world
   const schedulers: PollingScheduler[] = []
   t.teardown(() => (schedulers.forEach((each) => each.crash()), world.stop()))

@@ -38,7 +38,7 @@ import { MemberChanges } from './member-changes.ts'
 import { Operator } from './operator.ts'
 import { createRandom } from '../../support/random.ts'
 import type { Random } from '../../support/random.ts'
-import { initialMemberCount, isTcp } from '../scenario/scenario.ts'
+import { initialMemberCount } from '../scenario/scenario.ts'
 import type { Scenario } from '../scenario/parameters.ts'
 import { Timeline } from '../engine/timeline.ts'
 import { Trace } from '../engine/trace.ts'
@@ -303,12 +303,12 @@ export class World {
   }
 
   #createMachines(restored: WorldOverrides['restored']): readonly Machine[] {
-    const { members, clocks, stallChance, stallMsMax, writeMs, network } = this.scenario
+    const { members, clocks, stallChance, stallMsMax, writeMs } = this.scenario
     const ids = Array.from({ length: members }, (_, number) => asNodeId(`n${number + 1}`))
     const initialMembers = ids.slice(0, initialMemberCount(this.scenario))
     const random = this.random.fork('programs')
     const faultsMs = restored === null ? this.scenario.faultsMs : 0
-    const peerVersions = new ReleasePicker({ timeline: this.timeline, random, faultsMs, isTcp: isTcp(network) })
+    const peerVersions = new ReleasePicker({ timeline: this.timeline, random, faultsMs })
     return ids.map((self) => {
       const random = this.#noise.fork(`machine ${self}`)
       const rate = clocks === 'good' ? random.between(0.999, 1.001) : random.between(0.5, 2)

@@ -5,7 +5,7 @@ import { Access } from '../../../src/access/access.ts'
 import type { AccessMode } from '../../../src/access/flags.ts'
 import { createKey } from '../../../src/access/access-keys.ts'
 import type { ServerOptions } from '../../../src/http/server.ts'
-import { since } from '../../../src/lockfsm/state/version.ts'
+import { oldestServedVersion } from '../../../src/lockfsm/state/version.ts'
 import type { AuditEvent } from '../../../src/service/auth/audit.ts'
 import { ask, eventually, lockPath } from './calling.ts'
 import type { Asked } from './calling.ts'
@@ -38,7 +38,8 @@ export async function startGuarded<Name extends string>(
     await app.close()
   })
   await eventually(
-    () => (node.replica?.fitness.canStartRequests === true && node.replica.table.version >= since.owners) || null,
+    () =>
+      (node.replica?.fitness.canStartRequests === true && node.replica.table.version >= oldestServedVersion) || null,
   )
 
   /** Returns a client that sends this key or token, or none if it is null. */
