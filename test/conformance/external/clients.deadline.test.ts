@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { edited } from '../../mutants/mutant.ts'
 import { adapters, pythonSources } from './adapters.ts'
 import { clientMutants } from './client-mutants.ts'
+import { closingCells } from './closing-cells.ts'
 import { runMatrix, startTestbed } from './driver.ts'
 import type { Plan } from './driver.ts'
 import { faults, outages } from './faults.ts'
@@ -24,7 +25,13 @@ const eachOutage = (plans: readonly Plan[]) =>
   eachFault(plans).filter(({ event }) => event in outages && !isCostly(event))
 const eachOtherFault = (plans: readonly Plan[]) => eachFault(plans).filter(({ event }) => !(event in outages))
 const eachEvent = (plans: readonly Plan[]) =>
-  plans.filter((plan) => !isFault(plan) && plan.row.recipe === 'withLock' && plan.row.mode === 'exclusive')
+  plans.filter(
+    (plan) =>
+      !isFault(plan) &&
+      !(plan.event in closingCells) &&
+      plan.row.recipe === 'withLock' &&
+      plan.row.mode === 'exclusive',
+  )
 const cellsOf =
   (...events: readonly string[]) =>
   (plans: readonly Plan[]) =>

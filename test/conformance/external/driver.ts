@@ -10,6 +10,7 @@ import { startAdapter } from './adapter-process.ts'
 import type { Adapter } from './adapter-process.ts'
 import { Cell } from './cell.ts'
 import type { Row, Testbed } from './cell.ts'
+import { closingCells } from './closing-cells.ts'
 import { events, needsOwnClient } from './events.ts'
 import { faults } from './faults.ts'
 import type { Fault } from './faults.ts'
@@ -84,7 +85,7 @@ function lockPlansFor(adapter: Hello): Plan[] {
   const supported = rows.filter(({ recipe }) => adapter.recipes.includes(recipe))
   const plan = (row: Row, event: string) => ({ row, event, title: `${row.recipe} (${row.mode}): ${event}` })
   return supported.flatMap((row) => [
-    ...Object.entries<Fault>(faults)
+    ...Object.entries<Fault>({ ...faults, ...closingCells })
       .filter(([, fault]) => row.mode === 'exclusive' && (fault.recipes?.includes(row.recipe) ?? row === supported[0]))
       .map(([event, fault]) => ({ ...fault, ...plan(row, event), sharesClient: false })),
     ...Object.entries(events).map(([event, play]) => ({

@@ -85,11 +85,8 @@ export const events: Readonly<Record<Event | 'closed while waiting', (cell: Cell
     await cell.hold()
     cell.channel.send({ command: 'close' })
     await cell.expect({ report: 'stopped', code: 'closed' })
-    // A client cannot know whether its caller will ever release a manually acquired lock, so it need not wait for that.
-    if (cell.recipe !== 'acquire') {
-      await cell.heldForAnother(1000)
-      await cell.assertHeld('the lock stays held while the work stops')
-    }
+    await cell.heldForAnother(1000)
+    await cell.assertHeld('the lock stays held while the work stops')
     cell.channel.send({ command: 'return' })
     await cell.expectSettled('closed', ...(cell.recipe === 'once' ? [] : [null]))
     await cell.channel.closed()

@@ -1,4 +1,5 @@
 // The adapter for the Node.js client. README.md describes the protocol.
+import { AsyncResource } from 'node:async_hooks'
 import { createInterface } from 'node:readline'
 import { isHoldfastError, LockClient } from '../../../src/client/index.ts'
 import type { Lock } from '../../../src/client/index.ts'
@@ -21,7 +22,7 @@ function clientFor({ endpoint, endpoints, key, keyFile }: Start): LockClient {
 class Cell {
   readonly #name: string
   readonly #client: LockClient
-  #work: { lock: Lock; resolve(): void; reject(error: Error): void } | null = null
+  #work: { lock: Lock; resolve(): void; closeInside(): void; reject(error: Error): void } | null = null
 
   constructor(name: string, start: Start) {
     this.#name = name
@@ -32,8 +33,8 @@ class Cell {
     )
   }
 
-  obey(command: Exclude<Command['command'], 'start' | 'shiftClock'>): void {
-    switch (command) {
+  obey(line: Exclude<Command, { command: 'start' | 'shiftClock' }>): void {
+    switch (line.command) {
       case 'check':
         return this.#report({ report: 'checked', held: (this.#work?.lock.remainingMs() ?? 0) > 0 })
       case 'return':
@@ -41,8 +42,14 @@ class Cell {
       case 'throw':
         return this.#work?.reject(workFailure)
       case 'close':
-        return void this.#client.close().then(() => this.#report({ report: 'closed' }))
+        return this.#close(line.timeoutMs)
+      case 'closeInside':
+        return this.#work?.closeInside()
     }
+  }
+
+  #close(timeoutMs?: number): void {
+    void this.#client.close({ timeoutMs }).then(() => this.#report({ report: 'closed' }))
   }
 
   async #run({ recipe, lock: name, ttlMs, maxHoldMs, mode, limit, value }: Start): Promise<unknown> {
@@ -76,7 +83,8 @@ class Cell {
       this.#report({ report: 'stopped', code: codeOf(reason), endedBy })
     }
     lock.signal.addEventListener('abort', onAbort)
-    return new Promise<void>((resolve, reject) => (this.#work = { lock, resolve, reject })).finally(() =>
+    const closeInside = AsyncResource.bind(() => this.#close())
+    return new Promise<void>((resolve, reject) => (this.#work = { lock, resolve, reject, closeInside })).finally(() =>
       lock.signal.removeEventListener('abort', onAbort),
     )
   }
@@ -97,6 +105,6 @@ for await (const text of createInterface({ input: process.stdin })) {
   const line: Line<Command> = JSON.parse(text)
   if (line.command === 'start') cells.set(line.cell, new Cell(line.cell, line))
   else if (line.command === 'shiftClock') shiftClock(line.byMs)
-  else cells.get(line.cell)?.obey(line.command)
+  else cells.get(line.cell)?.obey(line)
 }
 process.exit()

@@ -8,7 +8,7 @@ export const workerRecipes = ['schedule', 'partitions'] as const
 export type WorkerRecipe = (typeof workerRecipes)[number]
 
 /** The parts of the protocol that an adapter has only if it lists them in `features`. */
-export const features = ['endpoints', 'shiftClock', 'keyFile'] as const
+export const features = ['endpoints', 'shiftClock', 'keyFile', 'closeInside'] as const
 /** The parts that an adapter has unless it lists them in `without`. */
 const defaultFeatures = ['modes', 'close', 'limits'] as const
 export type Feature = (typeof features | typeof defaultFeatures)[number] | WorkerRecipe | 'environment'
@@ -31,6 +31,7 @@ interface WorkerOptions {
   readonly catchUpMs?: number
   readonly jitterMs?: number
   readonly startDeadlineMs?: number
+  readonly drainMs?: number
   readonly maxAttempts?: number
   readonly retryMs?: number
 }
@@ -65,7 +66,8 @@ export interface EnvironmentStart extends Omit<Start, 'endpoint' | 'endpoints' |
 
 export type Command =
   | ({ readonly command: 'start' } & Start)
-  | { readonly command: 'check' | 'return' | 'throw' | 'close' }
+  | { readonly command: 'check' | 'return' | 'throw' | 'closeInside' }
+  | { readonly command: 'close'; readonly timeoutMs?: number }
   | { readonly command: 'shiftClock'; readonly byMs: number }
 
 export type EnvironmentCommand =

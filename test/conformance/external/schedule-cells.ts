@@ -6,6 +6,7 @@ import type { Cell } from './cell.ts'
 import type { Fault } from './faults.ts'
 import { problem } from './gateway.ts'
 import { commonCells, Worker } from './worker.ts'
+import type { Work } from './worker.ts'
 
 const yearly = { cron: '@yearly', catchUpMs: 400 * 86_400_000, retryMs: 0 }
 const periodMs = 4000
@@ -13,8 +14,8 @@ const often = { cron: '*/4 * * * * *' }
 
 const duties = {
   'due runs': {
-    async play(cell) {
-      const workers = [cell, cell.contender()].map((each) => Worker.start(each, often))
+    async play(cell, startAdapter) {
+      const workers = [cell, cell.contender(await startAdapter())].map((each) => Worker.start(each, often))
       for (const worker of workers) worker.onStart = (work) => worker.end(work)
       const works = () => workers.flatMap((worker) => worker.all('started'))
       await workers[0]?.until('three runs have started', () => works().length >= 3)
@@ -53,6 +54,30 @@ const duties = {
       const { code, message } = await Worker.start(cell, { cron: '61 * * * *' }).next('settled')
       assert.equal(code, 'invalid_request')
       assert.match(String(message), /61/)
+    },
+  },
+
+  'ambiguous time zone': {
+    async play(cell) {
+      const { code, message } = await Worker.start(cell, { cron: '30 2 * * *', timeZone: 'IST' }).next('settled')
+      // Either the node rejects the zone, or the library does before it sends anything.
+      assert.match(String(code), /^invalid_(request|option)$/)
+      assert.match(String(message), /\bIST\b/)
+    },
+  },
+
+  'two schedules of one name': {
+    async play(cell) {
+      const first = Worker.start(cell, yearly)
+      const work = await first.next('started')
+      const { code, message } = await Worker.start(cell.contender(), yearly).next('settled')
+      assert.equal(code, 'invalid_option')
+      assert.match(String(message), /already has a schedule/)
+      assert(await first.isHeld(work), 'the first schedule goes on')
+      await first.leave()
+      const replacement = Worker.start(cell.contender(cell.adapter, 2), often)
+      await replacement.next('started')
+      await replacement.leave()
     },
   },
 
@@ -155,6 +180,32 @@ const duties = {
 
   closed: { needs: ['close'], play: (cell) => shutDown(cell, 'close') },
 
+  'stopped without a drain': { play: (cell) => interrupt(cell, 'stop', 0) },
+
+  'closed with a drain time': { needs: ['close'], play: (cell) => interrupt(cell, 'close', 1000) },
+
+  'closed beside a leader and a partition': {
+    needs: ['close', 'partitions'],
+    async play(cell) {
+      const scheduler = Worker.start(cell, yearly)
+      const work = await scheduler.next('started')
+      const worker = Worker.start(cell.neighbor('group'), { recipe: 'partitions', count: 1 })
+      const partition = await worker.next('started')
+      const leader = cell.neighbor('election')
+      leader.start({ recipe: 'lead' })
+      await leader.started()
+      cell.channel.send({ command: 'close' })
+      await worker.next('stopped')
+      await leader.expect({ report: 'stopped', code: 'closed' })
+      assert.deepEqual(scheduler.all('stopped'), [], 'the run still drains when the others are told to stop')
+      scheduler.end(work)
+      worker.end(partition)
+      leader.channel.send({ command: 'return' })
+      await cell.channel.closed()
+      await cell.assertRun({ isDone: true, failures: 0 })
+    },
+  },
+
   'stopped while waiting': {
     async play(cell) {
       const token = tokenIn(await cell.operate('acquire', { ttlMs: 600_000 }))
@@ -170,17 +221,30 @@ const duties = {
 
 export const scheduleCells = { ...duties, ...commonCells(yearly) }
 
-/** `stop` may let the run finish. An interrupted run is not done, and has used no attempt. */
+/** By default, a shutdown lets the run finish. */
 async function shutDown(cell: Cell, command: 'stop' | 'close'): Promise<void> {
   const worker = Worker.start(cell, yearly)
   const work = await worker.next('started')
   cell.channel.send({ command })
-  if (command === 'close') await worker.next('stopped')
+  await finishLater(cell, worker, work)
+  assert.deepEqual(worker.all('stopped'), [], 'the run is not told to stop')
+  await cell.assertRun({ isDone: true, failures: 0 })
+}
+
+/** An interrupted run is not done, and has used no attempt. */
+async function interrupt(cell: Cell, command: 'stop' | 'close', drainMs: number): Promise<void> {
+  const worker = Worker.start(cell, { drainMs, ...yearly })
+  const work = await worker.next('started')
+  cell.channel.send({ command })
+  await worker.next('stopped')
+  await finishLater(cell, worker, work)
+  await cell.assertRun({ isDone: false, failures: 0 })
+}
+
+async function finishLater(cell: Cell, worker: Worker, work: Work): Promise<void> {
   await reach(performance.now() + 2000)
   assert.equal((await cell.inspect()).holders[0]?.token, work.token, 'the lock stays held while the work runs')
   assert.deepEqual(worker.all('settled'), [], 'the call waits for its work')
-  const isDone = await worker.isHeld(work)
   worker.end(work)
   await worker.next('settled')
-  await cell.assertRun({ isDone, failures: 0 })
 }

@@ -1,10 +1,11 @@
 // Holds locks from both tarballs on Bun and Deno, in processes that are older than their TTL when they take the first one.
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFile, execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
+import { promisify } from 'node:util'
 import t from 'tap'
 import type { Test } from 'tap'
 import { clientTarball, fullTarball } from '../../package/projects.ts'
@@ -49,7 +50,8 @@ const skip = canUnshare ? false : 'this system has no user namespaces'
 
 const project = temporaryDirectory(t)
 writeFileSync(join(project, 'package.json'), '{}')
-cpSync(join(root, 'test/conformance/runtimes/holder.mjs'), join(project, 'holder.mjs'))
+for (const program of ['holder.mjs', 'stalled-work.mjs'])
+  cpSync(join(root, 'test/conformance/runtimes', program), join(project, program))
 for (const [name, tarball] of Object.entries({ holdfast: fullTarball, 'holdfast-client': clientTarball })) {
   const directory = join(project, 'node_modules', name)
   mkdirSync(directory, { recursive: true })
@@ -127,6 +129,20 @@ for (const [name, runtime] of Object.entries(runtimes)) {
 
   t.test(`${name} keeps a lock while its renewal thread is replaced`, { timeout }, async (t) => {
     await assertKept(t, await startHolder(t, runtime, { endsThread: true }), /the thread that renews locks ended/)
+  })
+
+  t.test(`on ${name}, the signal of stalled work reads the clock, and the work can close`, { timeout }, async (t) => {
+    const env = { ...process.env, HOLDFAST_ENDPOINTS: node.url }
+    const command = [...runtime, 'stalled-work.mjs', 'holdfast-client']
+    const { stdout } = await promisify(execFile)('env', command, { cwd: project, env })
+    const seen = { before: false, thrown: 'lock_lost', combined: true, sleep: 'AbortError' }
+    t.same(
+      stdout
+        .trim()
+        .split('\n')
+        .map((line): unknown => JSON.parse(line)),
+      ['withLock', 'withLocks', 'lead', 'partitions'].map((form) => ({ form, ...seen })),
+    )
   })
 
   for (const onLost of ['kill', 'exit'] as const)

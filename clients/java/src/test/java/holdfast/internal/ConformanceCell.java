@@ -16,6 +16,7 @@ import holdfast.RunOnceJob;
 import holdfast.ScheduledJob;
 import holdfast.ScheduledRun;
 import holdfast.Worker;
+import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.ZoneId;
 import java.util.Map;
@@ -65,7 +66,7 @@ final class ConformanceCell {
       report("settled", new Json().put("code", null));
     } catch (HoldfastException e) {
       report("settled", describe(e));
-    } catch (IllegalArgumentException e) {
+    } catch (IllegalArgumentException | DateTimeException e) {
       report("settled", describe(new HoldfastException("invalid_option", e.toString())));
     } catch (InterruptedException | RuntimeException e) {
       report("settled", new Json().put("code", e.toString()));
