@@ -127,7 +127,7 @@ export const MultiLockWaiters = Type.Array(
     },
     { title: 'MultiLockWaiter' },
   ),
-  { description: 'the first 10 multi-lock requests that wait for this lock' },
+  { description: 'the waiting multi-lock requests on this page, in sequence order' },
 )
 export const Blockers = Type.Array(
   Type.Object(

@@ -15,6 +15,7 @@ import {
   Metadata,
   Mode,
   NameInPath,
+  pageFields,
   Permits,
   RenewInMs,
   RequestId,
@@ -50,6 +51,7 @@ import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
 export const RequestParams = Type.Object({ lock: LockName, requestId: RequestId }, closed)
 
+export const LockQuery = Type.Object(pageFields, closed)
 export const LockSearchQuery = Type.Object(
   {
     ...LocksQuery.properties,
@@ -300,14 +302,22 @@ export const CheckResponse = Type.Object({
 })
 export const LockView = Type.Object({
   lock: Type.String(),
-  holders: Holders,
+  holders: { ...Holders, description: 'the holders on this page, in token order' },
   holderCount: HolderCount,
   unclaimedCount: UnclaimedCount,
   queueLength: QueueLength,
-  queue: Type.Array(Waiter, { description: 'the first 100 waiters' }),
+  queue: Type.Array(Waiter, { description: 'the waiters on this page, in queue order' }),
   severalCount: MultiLockCount,
   waitingForSeveral: Type.Optional(MultiLockWaiters),
   ...withheld,
+  cursor: Type.Optional(
+    orNull(
+      Type.String({
+        description:
+          'cursor for the next page of all three lists, to each of which `limit` applies; null on the last page. Absent before release 2.0.0',
+      }),
+    ),
+  ),
   appliedIndex: AppliedIndex,
 })
 const Folder = Type.Object({

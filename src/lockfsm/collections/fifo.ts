@@ -31,8 +31,10 @@ export class Fifo<Item extends object> implements Iterable<Item> {
     this.#start = 0
   }
 
-  first(count: number): readonly Item[] {
-    return this.#items.slice(this.#start, this.#start + count).filter((item) => item !== undefined)
+  /** Returns up to `count` items, from the index `from` on. */
+  first(count: number, from = 0): readonly Item[] {
+    const start = this.#start + from
+    return this.#items.slice(start, start + count).filter((item) => item !== undefined)
   }
 
   findLast(isWanted: (item: Item) => boolean): Item | undefined {

@@ -96,6 +96,19 @@ export function* orderedFrom<Item>(
   }
 }
 
+/** Like `orderedFrom`, but yields whole chunks, which is faster for a long scan. */
+export function* chunksFrom<Item>(
+  { chunks }: OrderedSet<Item>,
+  isBefore: (item: Item) => boolean,
+): Generator<readonly Item[]> {
+  const first = findChunk(chunks, isBefore)
+  for (let index = first; index < chunks.length; index += 1) {
+    const chunk = chunkAt(chunks, index)
+    const offset = index === first ? lowerBound(chunk, isBefore) : 0
+    yield offset === 0 ? chunk : chunk.slice(offset)
+  }
+}
+
 /** Returns up to `count` items, last first, of those for which `isBefore` is true. That must be a prefix of the order. */
 export function lastOrdered<Item>(
   { chunks }: OrderedSet<Item>,

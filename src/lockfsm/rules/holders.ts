@@ -8,7 +8,14 @@
 // Semaphores have no fence, because no number distinguishes a former holder from a concurrent one.
 import { assert } from '../../base/assert.ts'
 import type { Token } from '../../base/ids.ts'
-import { addOrdered, createOrderedSet, deleteOrdered, firstOrdered, orderedFrom } from '../collections/ordered-set.ts'
+import {
+  addOrdered,
+  chunksFrom,
+  createOrderedSet,
+  deleteOrdered,
+  firstOrdered,
+  orderedFrom,
+} from '../collections/ordered-set.ts'
 import { hasRequestEnded } from '../state/deadlines.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { takeToken } from '../state/state.ts'
@@ -31,11 +38,17 @@ export function eachHolder({ holder, group }: Lock, from = 0): Iterable<Request>
   return holder === null ? [] : [holder]
 }
 
-/** Visits up to `max` holders until `visit` returns false. A generator is too slow for reads that scan 250,000. */
-export function visitHolders({ holder, group }: Lock, max: number, visit: (grant: Request) => boolean): void {
-  if (holder !== null) visit(holder)
+/**
+ * Visits up to `max` holders with a token above `after`, until `visit` returns false. A generator is too slow for reads
+ * that scan 250,000.
+ */
+export function visitHolders(lock: Lock, max: number, visit: (grant: Request) => boolean, after = 0): void {
+  const { holder, group } = lock
+  if (holder !== null && tokenOf(holder) > after) visit(holder)
+  if (group === null) return
   let left = max
-  for (const chunk of group?.grants.chunks ?? []) for (const grant of chunk) if (!visit(grant) || --left === 0) return
+  for (const chunk of chunksFrom(group.grants, (grant) => tokenOf(grant) <= after))
+    for (const grant of chunk) if (!visit(grant) || --left === 0) return
 }
 
 /** The first `max` holders from token `from` on. */

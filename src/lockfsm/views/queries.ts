@@ -13,7 +13,7 @@ import {
   grantDetails,
   holderDetails,
   holdersScannedPerRead,
-  multiLockWaiters,
+  multiLockWaiterView,
   waiterView,
 } from './wait-details.ts'
 import { asSequence } from '../../base/ids.ts'
@@ -30,6 +30,8 @@ import { visibleRequestId } from '../rules/request-scope.ts'
 import { requestsOf } from '../state/state.ts'
 import { usedBytes } from '../state/usage.ts'
 import type { HolderDetails, BlockingLock, MultiLockWaiterView, WaiterView } from './wait-details.ts'
+import { lockPage, startOfLock } from './lock-page.ts'
+import type { LockPageRequest, LockPosition } from './lock-page.ts'
 import { withheldFields } from './withheld.ts'
 import type { WithheldFields } from './withheld.ts'
 import { quarantineLeftMs } from '../state/quarantine.ts'
@@ -40,7 +42,6 @@ export { countOwnerless as ownerless, usedBy } from '../state/usage.ts'
 
 export interface LockView extends WithheldFields {
   readonly lock: LockName
-  /** The first 100 holders. */
   readonly holders: readonly HolderDetails[]
   /** The number of shared or semaphore holders; absent if there are none. */
   readonly holderCount?: number
@@ -48,11 +49,12 @@ export interface LockView extends WithheldFields {
   readonly unclaimedCount?: number
   /** Includes waiters past their deadline that have not been removed yet. */
   readonly queueLength: number
-  /** The first 100 waiters. */
   readonly queue: readonly WaiterView[]
-  /** The number of multi-lock waiters, of which `waitingForSeveral` lists the first ten; absent if there are none. */
+  /** The number of multi-lock waiters; absent if there are none. */
   readonly severalCount?: number
   readonly waitingForSeveral?: readonly MultiLockWaiterView[]
+  /** Where the next page of the three lists begins; absent on the last page. */
+  readonly next?: LockPosition
 }
 
 interface SessionInfo extends IdentityField, RevocationFields {
@@ -124,20 +126,22 @@ export interface LockSummary extends WithheldFields {
   readonly waitedMs?: number
 }
 
-const holdersShown = 100
-const waitersShown = 100
+const firstPage: LockPageRequest = { after: startOfLock, limit: 100 }
+/** The most grants among which a read counts the unclaimed ones. */
+const unclaimedScannedMax = 100
 const requestsPerSlice = 10_000
 /** The most sessions that one page of a listing scans. */
 const sessionsScannedMax = 100_000
 
 /** An unknown lock is reported as free, not as an error. */
-export function viewLock(state: LockState, name: LockName): LockView {
+export function viewLock(state: LockState, name: LockName, request = firstPage): LockView {
   const lock = state.locks.get(name)
   const withheld = withheldFields(state, name)
   if (lock === undefined) return { lock: name, holders: [], queueLength: 0, queue: [], ...withheld }
-  const queue = lock.queue.first(waitersShown).map((wait) => waiterView(state, lock, wait))
-  const holders = holderDetails(state, lock, { max: holdersShown })
-  const waitingForSeveral = multiLockWaiters(state, lock)
+  const page = lockPage(state, lock, request)
+  const queue = page.waiters.map((wait) => waiterView(state, lock, wait))
+  const holders = page.holders.map((grant) => grantDetails(state, grant))
+  const waitingForSeveral = page.multiLockWaiters.map((wait) => multiLockWaiterView(state, lock, wait))
   const multiLock = waitingForSeveral.length === 0 ? {} : { waitingForSeveral }
   return {
     lock: name,
@@ -147,6 +151,7 @@ export function viewLock(state: LockState, name: LockName): LockView {
     queue,
     ...multiLock,
     ...withheld,
+    ...(page.next !== null && { next: page.next }),
   }
 }
 
@@ -294,7 +299,7 @@ function countsOf(state: LockState, lock: Lock): Pick<LockSummary, 'holderCount'
 }
 
 function countUnclaimed(state: LockState, lock: Lock): number {
-  const grants = liveHolders(state, lock, holdersShown, holdersShown)
+  const grants = liveHolders(state, lock, unclaimedScannedMax, unclaimedScannedMax)
   return grants.filter((grant) => isUnclaimed(state, grant)).length
 }
 

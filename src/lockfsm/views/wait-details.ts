@@ -13,7 +13,7 @@ import {
   queueIndexOf,
   modeFieldsOf,
 } from '../rules/results.ts'
-import { awaitedLocks, isFreeFor, namesOf, multiLockWaitsFor } from '../rules/multi-lock.ts'
+import { awaitedLocks, isFreeFor, namesOf } from '../rules/multi-lock.ts'
 import { isCompatible, isCooldown } from '../rules/holders.ts'
 import { revocationOf } from '../state/deadlines.ts'
 import type { HolderView, IdentityField, ModeFields } from '../state/outcome.ts'
@@ -75,9 +75,9 @@ export const holdersScannedPerRead = 250_000
 export function holderDetails(
   state: LockState,
   lock: Lock,
-  { max = holdersReportedMax, scannedMax = holdersScannedPerRead } = {},
+  { scannedMax = holdersScannedPerRead } = {},
 ): readonly HolderDetails[] {
-  return shownHolders(state, lock, max, scannedMax).map((grant) => grantDetails(state, grant))
+  return shownHolders(state, lock, holdersReportedMax, scannedMax).map((grant) => grantDetails(state, grant))
 }
 
 export function grantDetails(state: LockState, grant: Request): HolderDetails {
@@ -117,15 +117,12 @@ export function waiterView(state: LockState, lock: Lock, wait: Request): WaiterV
   }
 }
 
-/** Returns the first few multi-lock waiters for this lock. */
-export function multiLockWaiters(state: LockState, lock: Lock): readonly MultiLockWaiterView[] {
-  return multiLockWaitsFor(state, lock)
-    .slice(0, waitersReportedMax)
-    .map(({ request }) => ({
-      locks: namesOf(request),
-      busy: busyLocks(state, request).map(({ name }) => name),
-      ...waiterView(state, lock, request),
-    }))
+export function multiLockWaiterView(state: LockState, lock: Lock, wait: Request): MultiLockWaiterView {
+  return {
+    locks: namesOf(wait),
+    busy: busyLocks(state, wait).map(({ name }) => name),
+    ...waiterView(state, lock, wait),
+  }
 }
 
 export function blockingLocks(state: LockState, wait: Request): readonly BlockingLock[] {

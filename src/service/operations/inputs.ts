@@ -7,6 +7,8 @@ import type { RequestParams, RequestQuery } from '../../api/locks.ts'
 import { asLockName, asRequestId, asSequence, asSessionId } from '../../base/ids.ts'
 import type { LockName, RequestId, Sequence, SessionId } from '../../base/ids.ts'
 import { uniqueId } from '../../base/unique-id.ts'
+import { startOfLock } from '../../lockfsm/views/lock-page.ts'
+import type { LockPosition } from '../../lockfsm/views/lock-page.ts'
 import type { Cursor as EventCursor } from '../../node/events/page.ts'
 import { InvalidRequest } from '../core/rejections.ts'
 
@@ -78,10 +80,10 @@ function checkMetadata(metadata: Readonly<Record<string, unknown>>): void {
   }
 }
 
-type List = 'locks' | 'sessions' | 'runs' | 'events'
+type List = 'locks' | 'sessions' | 'runs' | 'events' | 'lock'
 
 /** A cursor is opaque to clients, but is validated like any other input. */
-const marks: Readonly<Record<List, string>> = { locks: 'l:', sessions: 's:', runs: 'r:', events: 'e:' }
+const marks: Readonly<Record<List, string>> = { locks: 'l:', sessions: 's:', runs: 'r:', events: 'e:', lock: 'h:' }
 
 export function cursorOf(list: List, after: string | number | null): string | null {
   return after === null ? null : Buffer.from(`${marks[list]}${after}`).toString('base64url')
@@ -109,6 +111,20 @@ export function eventBefore(cursor: string | undefined): EventCursor | null {
   const [, index, number] = /^(\d{1,15})\.(\d{1,15})$/.exec(decodeCursor('events', cursor)) ?? []
   if (index === undefined) throw invalidCursor()
   return { index: Number(index), number: Number(number) }
+}
+
+/** The cursor for the next page of a lock's holders and waiters. */
+export function lockCursorOf(next: LockPosition | undefined): string | null {
+  return next === undefined ? null : cursorOf('lock', `${next.holder}.${next.waiter}.${next.multiLockWaiter}`)
+}
+
+/** The position after which a page of a lock's holders and waiters begins. Throws InvalidRequest. */
+export function lockPositionAfter(cursor: string | undefined): LockPosition {
+  if (cursor === undefined) return startOfLock
+  const found = /^(\d{1,16})\.(\d{1,16})\.(\d{1,16})$/.exec(decodeCursor('lock', cursor))
+  if (found === null) throw invalidCursor()
+  const [, holder, waiter, multiLockWaiter] = found
+  return { holder: Number(holder), waiter: Number(waiter), multiLockWaiter: Number(multiLockWaiter) }
 }
 
 function decodeCursor(list: List, cursor: string): string {

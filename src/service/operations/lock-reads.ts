@@ -5,7 +5,7 @@ import * as search from '../../lockfsm/views/queries.ts'
 import * as views from '../../lockfsm/views/queries.ts'
 import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
 import { ok } from '../core/responder.ts'
-import { cursorOf, pageOf, requestAddress } from './inputs.ts'
+import { cursorOf, lockCursorOf, lockPositionAfter, pageLimit, pageOf, requestAddress } from './inputs.ts'
 import type { PageRequest } from './inputs.ts'
 import { findDeadlocks } from '../../lockfsm/views/deadlocks.ts'
 import { listFolders } from '../../lockfsm/views/folders.ts'
@@ -43,21 +43,34 @@ export const readLock = operation({
   metric: 'read_lock',
   summary: 'Show the holders and waiters of a lock',
   params: api.LockParams,
-  query: api.ReadQuery,
+  query: api.LockQuery,
   responses: { ok: api.LockView },
-  view: (call) => (state) => {
-    const lock = views.viewLock(state, asLockName(call.params.lock))
-    const queue = lock.queue.map((wait) => showWaiter(wait, call))
-    const waitingForSeveral = lock.waitingForSeveral?.map((wait) => showMultiLockWaiter(wait, call))
-    return ok({
-      ...lock,
-      queue,
-      waitingForSeveral,
-      holders: showHolders(lock.holders, call),
-      ...showPauseField(lock, call),
-    })
+  view: (call) => {
+    const after = lockPositionAfter(call.query.cursor)
+    return (state) => {
+      const { next, ...lock } = fittingPage(pageLimit(call.query.limit), {
+        read: (limit) => views.viewLock(state, asLockName(call.params.lock), { after, limit }),
+        rowsOf: sideBySide,
+      })
+      const queue = lock.queue.map((wait) => showWaiter(wait, call))
+      const waitingForSeveral = lock.waitingForSeveral?.map((wait) => showMultiLockWaiter(wait, call))
+      return ok({
+        ...lock,
+        queue,
+        waitingForSeveral,
+        holders: showHolders(lock.holders, call),
+        ...showPauseField(lock, call),
+        cursor: lockCursorOf(next),
+      })
+    }
   },
 })
+
+/** The limit of a page applies to each of its lists, so a row is one entry of each. */
+function sideBySide({ holders, queue, waitingForSeveral = [] }: views.LockView): readonly object[] {
+  const length = Math.max(holders.length, queue.length, waitingForSeveral.length)
+  return Array.from({ length }, (_, index) => [holders[index], queue[index], waitingForSeveral[index]])
+}
 
 export const listLocks = operation({
   name: 'listLocks',

@@ -199,7 +199,13 @@ t.test('check says whether a token holds the lock', async (t) => {
 })
 
 t.test('GET of a lock shows its holder and its queue, or that it is free', async (t) => {
-  t.same((await get(app, '/v1/locks/nobody')).body, { lock: 'nobody', holders: [], queueLength: 0, queue: [] })
+  t.same((await get(app, '/v1/locks/nobody')).body, {
+    lock: 'nobody',
+    holders: [],
+    queueLength: 0,
+    queue: [],
+    cursor: null,
+  })
   const session = await openSession(app, { name: 'importer' })
   const held = await acquire(app, 'shown', { session, metadata: { a: [1, null, { b: 'c' }] } })
   const waiter = await openSession(app, { name: 'second' })

@@ -7,6 +7,8 @@ import { findDeadlocks } from '../../../src/lockfsm/views/deadlocks.ts'
 import { listFolders } from '../../../src/lockfsm/views/folders.ts'
 import { isOverdue, viewJob } from '../../../src/lockfsm/views/jobs.ts'
 import { fullestSession, longestMultiLockQueue, longestQueue } from '../../../src/lockfsm/views/limits.ts'
+import { startOfLock } from '../../../src/lockfsm/views/lock-page.ts'
+import type { LockPosition } from '../../../src/lockfsm/views/lock-page.ts'
 import {
   checkToken,
   listLocks,
@@ -32,7 +34,7 @@ t.test('a lock shows 100 holders, and a token check shows ten and the holder of 
   t.same([shownWith(10), shownWith(11)], [10, 11])
 })
 
-t.test('a waiter shows ten of its busy locks and ten waiters ahead, and a lock ten multi-lock waiters', async (t) => {
+t.test('a waiter shows ten of its busy locks and ten waiters ahead', async (t) => {
   const table = new CrowdTable()
   const others = Array.from({ length: 10 }, (_, index) => `other-${index}`)
   table.hold({ others })
@@ -40,7 +42,21 @@ t.test('a waiter shows ten of its busy locks and ten waiters ahead, and a lock t
   table.acquireMany(11, (index) => ({ others, waitMs: day, requestId: `all-${index}` }))
   const view = viewRequest(table.state, { lock: x, session: null, requestId: asRequestId('all-0') })
   t.match(view, { blockedBy: { length: 10, 0: { aheadCount: 11, ahead: { length: 10 } } } })
-  t.match(viewLock(table.state, x), { severalCount: 11, waitingForSeveral: { length: 10 } })
+})
+
+t.test('the pages of a lock list each holder once, also across the chunks in which they are stored', async (t) => {
+  const table = new CrowdTable()
+  table.acquireMany(1100, { limit: 2000 })
+  const tokens: number[] = []
+  for (let after: LockPosition | undefined = startOfLock; after !== undefined;) {
+    const page = viewLock(table.state, x, { after, limit: 128 })
+    tokens.push(...page.holders.map(({ token }) => token))
+    after = page.next
+  }
+  t.same(
+    tokens,
+    Array.from({ length: 1100 }, (_, index) => index + 1),
+  )
 })
 
 t.test('a page of folders has 100 entries, and a folder is counted up to 200', async (t) => {

@@ -24,7 +24,7 @@ export function checkLockViews(records: Records): void {
 
 function checkLock(records: Records, name: LockName): void {
   const multiLock = records.waiters(name).filter(({ options }) => options.others !== null)
-  const waitingForSeveral = multiLock.slice(0, 10).map((wait) => ({
+  const waitingForSeveral = multiLock.map((wait) => ({
     locks: locksOf(wait),
     busy: busyLocksOf(records, wait),
     ...waiterOf(records, name, wait),
