@@ -45,18 +45,17 @@ function shuffled<Item>(items: readonly Item[], random: Random): Item[] {
 /** Each seed begins with an upgrade. If the files are replaced first, the old nodes get their first calls afterwards. */
 async function drawPlan(t: Test, random: Random, isShort: boolean) {
   const redeploy = deploy('both replicas', 'slow')
-  if (isShort) return { from: latestRelease, events: [installRelease, startReplicas, restartNodes, redeploy] }
+  if (isShort) return [installRelease, startReplicas, restartNodes, redeploy]
   const events = shuffled(drawEvents(random, await prepareBurst(t)), random)
-  if (random.chance(0.5))
-    return { from: latestRelease, events: [startReplicas, installRelease, restartNodes, redeploy, ...events] }
-  return { from: latestRelease, events: [installRelease, startReplicas, restartNodes, ...events] }
+  if (random.chance(0.5)) return [startReplicas, installRelease, restartNodes, redeploy, ...events]
+  return [installRelease, startReplicas, restartNodes, ...events]
 }
 
 export async function playSeed(t: Test, clients: readonly Client[], { seed, isShort = false }: Seed): Promise<void> {
   const random = createRandom(seed)
-  const { from, events } = await drawPlan(t, random, isShort)
+  const events = await drawPlan(t, random, isShort)
   const postgres = await startPostgres(t)
-  const cluster = await Cluster.start(t, from)
+  const cluster = await Cluster.start(t, latestRelease)
   const services: Service[] = []
   for (const [index, client] of shuffled(clients, random).entries())
     services.push(
@@ -69,7 +68,7 @@ export async function playSeed(t: Test, clients: readonly Client[], { seed, isSh
     },
   }
 
-  t.comment(`seed ${seed} starts on release ${from.version}`)
+  t.comment(`seed ${seed} starts on release ${latestRelease.version}`)
   const hasFailed = (): boolean => !t.passing() || services.some(({ problems }) => problems.length > 0)
   for (const event of events) {
     if (hasFailed()) break

@@ -69,7 +69,6 @@ export const releases: readonly Build[] = history.map(({ commit, ...release }) =
 
 /** The only release that CI compiles. */
 export const latestRelease = releaseOf(history.at(-1)?.version ?? '')
-export const olderReleases = releases.slice(0, -1)
 
 export function releaseOf(version: string): Build {
   const release = releases.find((build) => build.version === version)
@@ -106,7 +105,7 @@ export function sourcesOf(build: Build, { path, scratch }: { path: string; scrat
   return join(scratch, path)
 }
 
-/** The build's `holdfast/client`. Older releases lack some of what its type declares. */
+/** The build's `holdfast/client`. A release may lack some of what its type declares. */
 export function importClient(build: Build): Promise<typeof Client> {
   return import(fileOf(build, 'client/index.js'))
 }

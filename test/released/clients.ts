@@ -3,10 +3,9 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import type { LockClient, PartitionWork, PartitionWorker } from '../../src/client/index.ts'
-import { since } from '../../src/lockfsm/state/version.ts'
 import { tokenIn } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { current, importClient, isAtLeast } from './builds.ts'
+import { current, importClient } from './builds.ts'
 import type { Build } from './builds.ts'
 import type { MixedCluster } from './mixed-cluster.ts'
 
@@ -17,75 +16,31 @@ interface User {
   readonly build: Build
 }
 
-/** A case runs in both directions for every release that has the feature. */
-type Case = readonly [since: string, title: string, run: (t: Test, user: User) => Promise<void>]
-
-const cases: readonly Case[] = [
-  ['0.1.0', 'locks, sessions and elections', useLocks],
-  ['0.2.0', 'read-write locks, semaphores, multi-locks and jobs', usePrimitives],
-  ['0.2.0', 'events, proclaim and break', useEvents],
-  ['0.3.0', 'revocation and kept runs', useRevocation],
-  ['0.3.0', 'a partition group', usePartitions],
-  ['0.5.0', 'pauses and retirement', usePauses],
-]
-
-/** These start many processes, so CI leaves them out. */
-const commandCases: readonly Case[] = [
-  ['0.1.0', 'CLI commands for locks', useLockCommands],
-  ['0.2.0', 'CLI commands for primitives and operators', useOperatorCommands],
-  ['0.4.0', 'requested runs, and the commands that inspect a cluster', useRequestedRuns],
-  ['0.5.0', 'CLI commands for pauses and identities', usePauseCommands],
-]
-
-/** Runs the CLI of `build` with the commands that `release` has. */
-export async function useCommands(
-  t: Test,
-  cluster: MixedCluster,
-  { release, build }: { readonly release: Build; readonly build: Build },
-): Promise<void> {
-  await runCases(t, commandCases, release, await connect(t, cluster, build))
+const cases: Readonly<Record<string, (t: Test, user: User) => Promise<void>>> = {
+  'locks, sessions and elections': useLocks,
+  'read-write locks, semaphores, multi-locks and jobs': usePrimitives,
+  'events, proclaim and break': useEvents,
+  'revocation and kept runs': useRevocation,
+  'a partition group': usePartitions,
+  'pauses and retirement': usePauses,
+  'CLI commands for locks': useLockCommands,
+  'CLI commands for primitives and operators': useOperatorCommands,
+  'requested runs, and the commands that inspect a cluster': useRequestedRuns,
+  'CLI commands for pauses and identities': usePauseCommands,
 }
 
-export async function useCurrentClient(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
-  const user = await connect(t, cluster, current)
-  await runCases(t, cases, release, user)
-  if (isAtLeast(release, '0.3.0')) return
-  await t.test('revocation, which the nodes lack', (t) => expectNoRevocation(t, user))
-  if (isAtLeast(release, '0.2.0'))
-    await t.test('jobs without the new fields', (t) => useJobFallbacks(t, cluster, 'released'))
-  else await t.test('features that the nodes lack', (t) => useMissingFeatures(t, user))
+/** Runs every case with the client and the CLI of `build`. */
+export async function useBuild(t: Test, cluster: MixedCluster, build: Build): Promise<void> {
+  const user = await connect(t, cluster, build)
+  for (const [title, run] of Object.entries(cases)) await t.test(title, (t) => run(t, user))
 }
 
-export async function useReleasedClient(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
+/** The client of a release and the current client use the same locks. */
+export async function useBothClients(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
   const older = await connect(t, cluster, release)
   const newer = await connect(t, cluster, current)
-  await runCases(t, cases, release, older)
   await t.test('locks that the current client uses too', (t) => shareLocks(t, older, newer))
   await t.test('a lock that is paused and resumed', (t) => pauseLock(t, older, newer))
-  if (!isAtLeast(release, '0.3.0')) await t.test('locks that are revoked', (t) => revokeLocks(t, older, newer))
-}
-
-/**
- * Tests a cluster that runs the current build but is not finalized yet. Returns a check for after finalization: a
- * session opened before cluster version 5 is revoked as a whole, and a later one keeps its other locks.
- */
-export async function useUnfinalizedCluster(t: Test, cluster: MixedCluster): Promise<() => Promise<void>> {
-  const user = await connect(t, cluster, current)
-  const version = Number(await cluster.member(0).version())
-  const hasRevoke = version >= since.revoke
-  if (!hasRevoke) await expectNoRevocation(t, user)
-  if (version >= since.once && version < since.runPolicy) await useJobFallbacks(t, cluster, 'unfinalized')
-  const session = await user.client.session({ ttlMs: 600_000 })
-  const locks = [await session.acquire('from before'), await session.acquire('also from before')]
-  return async () => {
-    const { sessions } = await user.client.revoke('from before')
-    t.same(sessions, hasRevoke ? [] : [{ session: session.id, requests: 2 }])
-    for (const { name, token } of locks) {
-      const revoked = name === 'from before' || !hasRevoke ? true : undefined
-      t.has(await user.client.inspect(name), { holders: [{ token, revoked }] })
-    }
-    await session.close()
-  }
 }
 
 async function pauseLock(t: Test, { client }: User, { client: operator }: User): Promise<void> {
@@ -93,84 +48,11 @@ async function pauseLock(t: Test, { client }: User, { client: operator }: User):
   await operator.pause('paused', { reason: 'freeze' })
   await held.release()
   t.equal(await client.tryAcquire('paused'), null)
-  // Clients up to 0.8.0 report `lock_held` if the wait is over before they send the request.
   await t.rejects(client.acquire('paused', { waitMs: 100 }), { code: 'wait_timeout', message: /paused by .*"freeze"/ })
   const waiting = client.acquire('paused', { waitMs: 200_000 })
   await until('the client is queued', async () => (await operator.inspect('paused')).queueLength === 1)
   await operator.resume('paused')
   await (await waiting).release()
-}
-
-async function expectNoRevocation(t: Test, { client, cluster }: User): Promise<void> {
-  const message = /revoke needs cluster version 5/
-  await using session = await client.session()
-  const lock = await session.acquire('not revoked')
-  await t.rejects(client.revoke(lock.name), { code: 'invalid_request', message })
-  t.match(await cluster.startCli(current, ['close-sessions', '--revoke', session.id]).exit, { code: 112, err: message })
-  t.has(await client.inspect(lock.name), { holders: [{ token: lock.token }] })
-}
-
-/**
- * By default, jobs send a backoff, a confirmation and the cause of a failure, which need cluster version 5. A client
- * remembers rejected fields, so each part has its own.
- */
-async function useJobFallbacks(t: Test, cluster: MixedCluster, job: string): Promise<void> {
-  const { client } = await connect(t, cluster, current)
-  const fail = () => Promise.reject(new Error('the job failed'))
-  await t.rejects(client.once(job, 'once', fail), { message: 'the job failed' })
-  t.same(await client.once(job, 'once', ({ run }) => run.attempt, { waitMs: 0 }), { ran: true, result: 2 })
-  await (await client.acquire(job, { once: 'interrupted' })).release({ outcome: 'interrupted' })
-  t.has(await client.once(job, 'interrupted', ({ run }) => run.attempt, { waitMs: 0 }), { result: 2 })
-  await t.rejects(client.once(job, 'kept', fail, { keep: true }), { message: /keep needs cluster version 5/ })
-
-  const { client: scheduler } = await connect(t, cluster, current)
-  const due = new Date()
-  const errors: unknown[] = []
-  const attempts: number[] = []
-  const schedule = scheduler.schedule(
-    `${job}-scheduled`,
-    (after) => (after < due ? due : null),
-    ({ run }) => (attempts.push(run.attempt) === 1 ? fail() : undefined),
-    { catchUpMs: 60_000, retryMs: 1, onError: (error) => errors.push(error) },
-  )
-  await until('the scheduled run is done', async () => {
-    const { body } = await cluster.member(0).get(`/v1/jobs/${job}-scheduled`)
-    return (body['runs'] as { state: string }[])[0]?.state === 'done'
-  })
-  await schedule.stop()
-  t.same([attempts, errors.map(String)], [[1, 2], ['Error: the job failed']])
-
-  const run = (script: string) =>
-    cluster.startCli(current, ['run', job, '--once', 'cli', '--wait', '0', '--', 'sh', '-c', script]).exit
-  t.has(await run('exit 7'), { code: 7 })
-  t.has(await run('echo ran'), { code: 0, out: 'ran\n' })
-  t.has(await client.once(job, 'cli', fail), { ran: false, run: { state: 'done', attempt: 2 } })
-}
-
-/**
- * Revokes the locks of a released client, which assumes that a session renewal covers all its locks and never releases
- * a lost lock.
- */
-async function revokeLocks(t: Test, { client: older }: User, { client: newer }: User): Promise<void> {
-  const ttlMs = 4000
-  const session = await older.session({ ttlMs })
-  const locks = [
-    await older.acquire('revoked', { ttlMs }),
-    await older.acquire('revoked after a long wait', { ttlMs, waitMs: Infinity }),
-    await session.acquire('revoked in a session'),
-  ]
-  const beside = await session.acquire('beside the revoked one')
-  const sessionCounts = await Promise.all(locks.map(async ({ name }) => (await newer.revoke(name)).sessionCount))
-  t.same(sessionCounts, [0, 1, 1])
-  await Promise.all(
-    [...locks, beside].map((lock) =>
-      newer.withLock(lock.name, () => t.match(lock.signal.reason, { code: 'lock_lost' }, `${lock.name}: no overlap`)),
-    ),
-  )
-}
-
-async function runCases(t: Test, list: readonly Case[], release: Build, user: User): Promise<void> {
-  for (const [first, title, run] of list) if (isAtLeast(release, first)) await t.test(title, (t) => run(t, user))
 }
 
 async function useLocks(t: Test, { client, build }: User): Promise<void> {
@@ -337,7 +219,7 @@ async function useOperatorCommands(t: Test, { cluster, build }: User): Promise<v
     ['run cli-semaphore --limit 2 -- echo permit', /^permit\n$/],
     ['whoami', 'admin'],
     ['members', /n2[^]*n3/],
-    ['transfer n3', 'n3'],
+    ['transfer-leader n3', 'n3'],
     [`backup ${backup}`, backup],
   ] as const)
     t.match(await cluster.startCli(build, command.split(' ')).exit, { code: 0, out: new RegExp(out) }, command)
@@ -357,48 +239,12 @@ async function connect(t: Test, cluster: MixedCluster, build: Build): Promise<Us
   return { client, cluster, build }
 }
 
-/** Tests the current client and CLI against 0.1.0 nodes, which have only exclusive locks and no events. */
-async function useMissingFeatures(t: Test, { client, cluster }: User): Promise<void> {
-  for (const options of [{ mode: 'shared' }, { limit: 3 }, { maxHoldMs: 5000 }, { lockDelayMs: 5000 }] as const)
-    await t.rejects(client.acquire('new', options), {
-      code: 'invalid_request',
-      message: new RegExp(`${Object.keys(options)[0]}`),
-    })
-  await t.rejects(client.acquireAll(['new', 'more']), { code: 'invalid_request', message: /cluster version 4/ })
-  await t.rejects(client.break('new'), { code: 'not_found' })
-  await (await client.acquire('new', { waitMs: 0 })).release()
-  t.match(await cluster.startCli(current, ['watch', '--prefix', 'p']).exit, { err: /no events/ })
-
-  const watchers = ['watch', 'elect'].map((verb) => cluster.startCli(current, [verb, 'polled', '--every', '100ms']))
-  const print = (text: RegExp) =>
-    until(`both print ${text}`, async () => watchers.every((w) => text.test(w.output.out)))
-  const leaders = client.observe('polled')
-  t.equal((await leaders.next()).value, null)
-  await print(/free|no leader/)
-  const election = client.elect('polled', { value: 'here' })
-  const { token } = await election.elected()
-  t.same(
-    (await leaders.next()).value,
-    { token, owner: current.version, value: 'here' },
-    'observers fall back to polling',
-  )
-  await print(new RegExp(`token ${token}  here`))
-  await t.rejects(election.proclaim('there'), { code: 'not_found' })
-  await election.resign()
-  await print(/here\n.*(free|no leader)/)
-  for (const { child } of watchers) child.kill('SIGINT')
-  for (const { child, exit } of watchers) t.same([(await exit).err, child.signalCode], ['', 'SIGINT'])
-}
-
-/** The client of a release and the current client use the same locks. */
-async function shareLocks(t: Test, { client: older, cluster, build }: User, { client: newer }: User): Promise<void> {
-  // 0.1.0 knows no other mode than `exclusive`.
-  const knowsModes = isAtLeast(build, '0.2.0')
-  const resting = { mode: knowsModes ? 'resting' : 'exclusive' }
+async function shareLocks(t: Test, { client: older, cluster }: User, { client: newer }: User): Promise<void> {
+  const resting = { mode: 'resting' }
   const isHeld = (name: string, holder: object) =>
     t.rejects(older.acquire(name, { waitMs: 0 }), { code: 'lock_held', details: { holders: [holder] } }, name)
   for (const [name, options] of Object.entries({ permits: { limit: 2 }, run: { once: 'today' } }))
-    await isHeld(name, { token: (await newer.acquire(name, options)).token, ...(!knowsModes && { mode: 'exclusive' }) })
+    await isHeld(name, { token: (await newer.acquire(name, options)).token })
   await newer.acquire('delayed', { lockDelayMs: 600_000 })
   await newer.break('delayed')
   await isHeld('delayed', resting)

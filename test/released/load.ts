@@ -10,7 +10,7 @@ import type { Recorder, TimedRecord } from '../chaos/clients/records.ts'
 import { checkHistory } from '../chaos/check-history.ts'
 import { createRandom } from '../support/random.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { importClient, isAtLeast } from './builds.ts'
+import { importClient } from './builds.ts'
 import type { Build } from './builds.ts'
 import type { MixedCluster } from './mixed-cluster.ts'
 
@@ -20,17 +20,17 @@ const idlePauseMs = 250
 
 type Acquire = (client: LockClient, name: string) => Promise<Lock | undefined>
 
-const holders: readonly (readonly [since: string, kind: string, acquire: Acquire])[] = [
-  ['0.1.0', 'exclusive', (client, name) => client.acquire(name)],
-  ['0.1.0', 'session', async (client, name) => (await client.session()).acquire(name)],
-  ['0.1.0', 'election', (client, name) => client.elect(name).elected()],
-  ['0.2.0', 'shared', (client, name) => client.acquire(name, { mode: 'shared' })],
-  ['0.2.0', 'semaphore', (client, name) => client.acquire(name, { limit: 3, permits: 2 })],
-  ['0.2.0', 'multi-lock', async (client, name) => (await client.acquireAll([name, `${name}-2`])).locks[0]],
-  ['0.2.0', 'job', (client, name) => client.acquire(name, { once: 'today' })],
-  ['0.3.0', 'partition', holdPartition],
-  ['0.5.0', 'paused', holdPaused],
-]
+const holders: Readonly<Record<string, Acquire>> = {
+  exclusive: (client, name) => client.acquire(name),
+  session: async (client, name) => (await client.session()).acquire(name),
+  election: (client, name) => client.elect(name).elected(),
+  shared: (client, name) => client.acquire(name, { mode: 'shared' }),
+  semaphore: (client, name) => client.acquire(name, { limit: 3, permits: 2 }),
+  'multi-lock': async (client, name) => (await client.acquireAll([name, `${name}-2`])).locks[0],
+  job: (client, name) => client.acquire(name, { once: 'today' }),
+  partition: holdPartition,
+  paused: holdPaused,
+}
 
 async function holdPaused(client: LockClient, name: string): Promise<Lock> {
   const lock = await client.acquire(name)
@@ -76,7 +76,7 @@ export async function underLoad(
   await using client = new LockClient({ ...cluster.clientOptions, ttlMs: cluster.ttlMs })
   const record = recorder('holder')
   const held: Lock[] = []
-  for (const [, kind, acquire] of holders.filter(([since]) => isAtLeast(release, since))) {
+  for (const [kind, acquire] of Object.entries(holders)) {
     const name = `load-${kind}`
     const askedAt = instant()
     const lock = await acquire(client, name)

@@ -10,7 +10,7 @@ import type { HttpResponse, HttpCall } from '../support/processes/http-client.ts
 import { ClusterNode, freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { withRedis } from '../support/processes/redis-command.ts'
 import type { NodeAddress } from '../support/processes/process-cluster.ts'
-import { fileOf, isAtLeast, startScript } from './builds.ts'
+import { current, fileOf, isAtLeast, startScript } from './builds.ts'
 import type { Build } from './builds.ts'
 
 type Flags = Readonly<Record<string, string>>
@@ -111,6 +111,13 @@ export class MixedCluster {
   async reachesVersion(version: number): Promise<void> {
     for (const member of this.members)
       await until(`${member.id} is at cluster version ${version}`, async () => (await member.version()) === version)
+  }
+
+  /** Finalizes the upgrade to the current build, which all members must run. */
+  async finalize(): Promise<void> {
+    const finalize = () => this.member(0).post('/v1/cluster/finalize-upgrade')
+    await until('the upgrade is finalized', async () => (await finalize()).status === 200, pollMs)
+    await this.reachesVersion(current.clusterVersion)
   }
 
   async transferTo(member: Member): Promise<void> {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { current, fileOf, startScript } from './builds.ts'
 import type { Build } from './builds.ts'
+import { removedPackageNames, removedTypes } from './removed-names.ts'
 import { entryPoints, filesOf, missingNames, packageNames } from './surface.ts'
 
 async function helpOf(...command: readonly string[]): Promise<string> {
@@ -37,6 +38,7 @@ function typeAssertions(release: Build): string {
     lines.push(`import type * as now${number} from ${JSON.stringify(modulesOf(current).get(entry))}`)
     const index = readFileSync(path.replace(/\.js$/, '.d.ts'), 'utf8')
     for (const name of index.match(/(?<=^export type \{[^}]*)\w+/gm) ?? []) {
+      if (removedTypes.includes(name)) continue
       const generic = new RegExp(`^export (?:interface|type) ${name}<([^>]*)>`, 'm')
       const [, parameters] = generic.exec(declarations.join('\n')) ?? []
       const type = parameters === undefined ? name : `${name}<${parameters.replaceAll(/[^,]+/g, 'any')}>`
@@ -53,37 +55,30 @@ const samples = [
   ...['exit config 2', 'exit usage 112', 'variable HOLDFAST_ID'],
 ]
 
-export async function testNamesOf(t: Test, releases: readonly Build[]): Promise<void> {
-  const currentNames = await packageNames(current, await helpOf(fileOf(current, 'main.js')))
-  const nodeFlags = new Set<string>()
+export async function testNamesOf(t: Test, release: Build): Promise<void> {
+  const nodeHelp = await helpOf(fileOf(release, 'main.js'))
 
-  for (const release of releases) {
-    const nodeHelp = await helpOf(fileOf(release, 'main.js'))
-    for (const flag of nodeHelp.match(/(?<=^ {2})--[a-z-]+/gm) ?? []) nodeFlags.add(flag)
+  await t.test('the exports, commands, flags, exit codes and variables still exist', async (t) => {
+    const released = await packageNames(release, nodeHelp)
+    const currentNames = await packageNames(current, await helpOf(fileOf(current, 'main.js')))
+    t.same(missingNames(samples, released), [])
+    t.same(missingNames(released, currentNames).toSorted(), removedPackageNames.toSorted())
+  })
 
-    await t.test(
-      `the exports, commands, flags, exit codes and variables of ${release.version} still exist`,
-      async (t) => {
-        const released = await packageNames(release, nodeHelp)
-        t.same(missingNames(samples, released), [])
-        t.same(missingNames(released, currentNames), [])
-      },
-    )
+  await t.test('the exported types keep their fields and values', async (t) => {
+    const file = join(t.testdir(), 'types.mts')
+    const source = typeAssertions(release)
+    t.match(source, '.AcquireOptions>')
+    writeFileSync(file, source)
+    const options = '--ignoreConfig --noEmit --strict --skipLibCheck --module nodenext --types node'.split(' ')
+    const tsc = join(current.directory, 'node_modules/.bin/tsc')
+    const { status, stdout } = spawnSync(tsc, [...options, file], { cwd: current.directory, encoding: 'utf8' })
+    t.same({ status, stdout }, { status: 0, stdout: '' })
+  })
 
-    await t.test(`the exported types of ${release.version} keep their fields and values`, async (t) => {
-      const file = join(t.testdir(), 'types.mts')
-      const source = typeAssertions(release)
-      t.match(source, '.AcquireOptions>')
-      writeFileSync(file, source)
-      const options = '--ignoreConfig --noEmit --strict --skipLibCheck --module nodenext --types node'.split(' ')
-      const tsc = join(current.directory, 'node_modules/.bin/tsc')
-      const { status, stdout } = spawnSync(tsc, [...options, file], { cwd: current.directory, encoding: 'utf8' })
-      t.same({ status, stdout }, { status: 0, stdout: '' })
-    })
-  }
-
-  await t.test('a node accepts the flags of these releases, and so does `holdfast serve`', async (t) => {
-    t.ok(nodeFlags.has('--members'))
+  await t.test("a node accepts the release's flags, and so does `holdfast serve`", async (t) => {
+    const nodeFlags: readonly string[] = nodeHelp.match(/(?<=^ {2})--[a-z-]+/gm) ?? []
+    t.ok(nodeFlags.includes('--members'))
     for (const command of [[fileOf(current, 'main.js')], [fileOf(current, 'cli/main.js'), 'serve']])
       t.same(await rejectedFlags(command, [...nodeFlags, '--never-released']), ['--never-released'])
   })

@@ -1,6 +1,6 @@
-// Partition workers of each release beside those of the current build.
+// Partition workers of the latest release beside those of the current build.
 import t from 'tap'
-import { isAtLeast, releases } from './builds.ts'
+import { latestRelease } from './builds.ts'
 import { testMixedGroup } from './partitions.ts'
 
-for (const release of releases) if (isAtLeast(release, '0.3.0')) testMixedGroup(t, release)
+testMixedGroup(t, latestRelease)

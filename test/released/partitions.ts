@@ -42,7 +42,6 @@ export function testMixedGroup(t: Test, release: Build): void {
         })
       await settled(12, { isEven: true })
 
-      // Release 0.3.0 balances only with workers that have its own list.
       const deployments = [
         [current, 12, true],
         [release, 12, true],

@@ -1,12 +1,13 @@
 // A rolling upgrade from the latest release, with real processes. upgrade.ts has the longer test with TLS and access keys,
-// which the release tier runs for every release.
+// which the release tier runs for every release that can run beside the current build.
 import t from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
-import { stableLeader, until } from '../support/processes/process-cluster.ts'
+import { stableLeader } from '../support/processes/process-cluster.ts'
 import { current, latestRelease as release } from './builds.ts'
 import { underLoad } from './load.ts'
 import { frequentCheckpoints, MixedCluster } from './mixed-cluster.ts'
 import { storeRecords } from './records.ts'
+import { removedServedNames } from './removed-names.ts'
 import { missingNames, servedNames } from './surface.ts'
 
 t.test(`a cluster of ${release.version}`, async (t) => {
@@ -31,17 +32,13 @@ t.test(`a cluster of ${release.version}`, async (t) => {
   await t.test('keeps its records, routes, fields and metrics', async (t) => {
     await records.check(t, cluster.member(1))
     t.ok(releasedNames.includes('label holdfast_peer_connected peer'))
-    t.same(missingNames(releasedNames, await servedNames(cluster)), [])
+    t.same(missingNames(releasedNames, await servedNames(cluster)).toSorted(), removedServedNames.toSorted())
   })
   if (release.clusterVersion === current.clusterVersion) return
   await t.test(
     'is finalized, after which the release rejects the data of a crashed node and changes nothing',
     async (t) => {
-      await until(
-        'the upgrade is finalized',
-        async () => (await first.post('/v1/cluster/finalize-upgrade')).status === 200,
-      )
-      await cluster.reachesVersion(current.clusterVersion)
+      await cluster.finalize()
       await first.checkpoint()
       await first.node.kill()
       first.start(release)

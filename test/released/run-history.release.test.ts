@@ -1,15 +1,16 @@
-// A cluster with a full history of job runs passes from 1.0.0 to cluster version 10, which evicts other runs. It keeps
-// evicting at every step, and its replicas must stay equal.
+// A cluster with a full history of job runs is killed on 1.0.0, and opened by the current build, which evicts other
+// runs. It must lose no run on the way, and its replicas must stay equal.
 import t from 'tap'
 import type { Test } from 'tap'
-import { LockClient } from '../../src/client/index.ts'
+import type { LockClient } from '../../src/client/index.ts'
 import { stableLeader, until } from '../support/processes/process-cluster.ts'
 import { backUp } from './backups.ts'
-import { current, releaseOf } from './builds.ts'
+import { current, importClient, releaseOf } from './builds.ts'
 import { frequentCheckpoints, MixedCluster } from './mixed-cluster.ts'
 import type { Member } from './mixed-cluster.ts'
 
 const release = releaseOf('1.0.0')
+const released = await importClient(release)
 /** The history gets a quarter of the memory, which is enough for about 1,000 runs with the long owner below. */
 const flags = { ...frequentCheckpoints, ...stableLeader, 'memory-bytes': String(4 * 2 ** 20) }
 const frequentJobs = Array.from({ length: 10 }, (_, index) => `poll-${index}`)
@@ -26,7 +27,7 @@ class Jobs {
   #minute = 0
 
   constructor(t: Test, cluster: MixedCluster) {
-    this.#client = new LockClient({
+    this.#client = new released.LockClient({
       ...cluster.clientOptions,
       owner: 'o'.repeat(256),
       ttlMs: 600_000,
@@ -82,25 +83,17 @@ t.test('a cluster of 1.0.0 with a full history', async (t) => {
   await jobs.complete('migrate', ['schema-1'])
   await jobs.runFrequentJobs(turnoverMinutes)
   await jobs.complete('daily', ['2026-12-01', '2026-12-02'])
-
-  await t.test('is upgraded node by node', (t) => cluster.roll(current, () => evict(t)))
-  await t.test('is rolled back', (t) => cluster.roll(release, () => evict(t)))
-  await t.test('is upgraded again, and still evicts as 1.0.0 does', async (t) => {
-    await cluster.roll(current, () => evict(t))
-    t.same([await first.version(), await runsAt(first, 'daily')], [release.clusterVersion, ['2026-12-02']])
-  })
+  await evict(t)
 
   // These records precede the cluster version that protects the greatest name.
   await jobs.complete('backfill', ['2026-12-24', '2026-12-01'])
   const days = ['2026-12-03', '2026-12-04']
   await jobs.complete('daily', days)
-  await t.test('is finalized without losing a run', async (t) => {
+  await t.test('is opened and finalized without losing a run', async (t) => {
     const before = await historyAt(first)
-    await until(
-      'the upgrade is finalized',
-      async () => (await first.post('/v1/cluster/finalize-upgrade')).status === 200,
-    )
-    await cluster.reachesVersion(current.clusterVersion)
+    await cluster.restartAll(current)
+    for (const member of cluster.members) t.same(await historyAt(member), before)
+    await cluster.finalize()
     t.same(await historyAt(first), before)
   })
   await t.test('keeps the runs of rare jobs, also at a member that loaded a checkpoint', async (t) => {

@@ -1,46 +1,33 @@
 // Runs the cluster of a release through an upgrade: it starts on the release, is killed and restarted on the current
 // build, rolled back, upgraded again and finalized. Starting nodes is the main cost, so all checks share this cluster,
 // in order.
-import { cpSync } from 'node:fs'
 import type { Test } from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
-import { tokenIn } from '../support/processes/http-client.ts'
-import { until } from '../support/processes/process-cluster.ts'
-import { backUp, completeRun, expectRestore, expectRunDone } from './backups.ts'
-import type { Backup } from './backups.ts'
-import { current, isAtLeast, releaseOf } from './builds.ts'
+import { backUp, completeRun, expectRestore } from './backups.ts'
+import { current, releaseOf } from './builds.ts'
 import type { Build } from './builds.ts'
-import { useCommands, useCurrentClient, useReleasedClient, useUnfinalizedCluster } from './clients.ts'
+import { useBuild, useBothClients } from './clients.ts'
 import { underLoad } from './load.ts'
 import { frequentCheckpoints, MixedCluster } from './mixed-cluster.ts'
 import type { Member } from './mixed-cluster.ts'
 import { storeRecords, storeTombstones } from './records.ts'
+import { removedServedNames } from './removed-names.ts'
 import { missingNames, servedNames } from './surface.ts'
-
-const finalize = '/v1/cluster/finalize-upgrade'
 
 export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
   const release = releaseOf(version)
   const cluster = await MixedCluster.start(t, release, { flags: frequentCheckpoints })
-  if (isAtLeast(release, '0.2.0')) await cluster.replaceFirstMember(release)
+  await cluster.replaceFirstMember(release)
   const first = cluster.member(0)
   // Between builds with the same cluster version, finalization changes nothing and rollback stays possible.
   const raisesVersion = release.clusterVersion < current.clusterVersion
-  await t.test('serves the current client and CLI', async (t) => {
-    await useCurrentClient(t, cluster, release)
-    await useCommands(t, cluster, { release, build: current })
-  })
+  await t.test('serves the current client and CLI', (t) => useBuild(t, cluster, current))
 
   const releasedNames = await servedNames(cluster)
   const records = await storeRecords(cluster, release, 'released')
   await first.checkpoint()
   const tombstones = await storeTombstones(cluster, release, 'tombstones')
-  if (isAtLeast(release, '0.2.0')) await completeRun(first)
-  const releasedBackup = await backUp(cluster)
-  await Promise.all(cluster.members.map(({ node }) => node.kill()))
-  await t.test('is recovered by the current build from one of its data directories', (t) =>
-    expectRecovery(t, cluster, { release, backup: releasedBackup }),
-  )
+  await completeRun(first)
 
   await t.test('opens with the current build after a crash, with its checkpoints, log and members', async (t) => {
     await cluster.restartAll(current)
@@ -51,7 +38,7 @@ export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
   await t.test('keeps its routes, fields and metrics', async (t) => {
     for (const name of ['field post /v1/locks/{lock}/acquire 200.token', 'label holdfast_peer_connected peer'])
       t.ok(releasedNames.includes(name), name)
-    t.same(missingNames(releasedNames, await servedNames(cluster)), [])
+    t.same(missingNames(releasedNames, [...(await servedNames(cluster)), ...removedServedNames]), [])
   })
   const unfinalizedBackup = await backUp(cluster)
 
@@ -63,15 +50,13 @@ export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
         if (raisesVersion) await expectIncomplete(t, first, release)
         await checkStops(t, cluster)
       })
-      const revokeEarlierSession = await useUnfinalizedCluster(t, cluster)
       await finalizeAndCrash(t, cluster, release)
-      await revokeEarlierSession()
       await progress()
     }),
   )
   await t.test('serves the client and CLI of the release', async (t) => {
-    await useReleasedClient(t, cluster, release)
-    await useCommands(t, cluster, { release, build: release })
+    await useBuild(t, cluster, release)
+    await useBothClients(t, cluster, release)
   })
   if (raisesVersion)
     await t.test('cannot be rolled back after finalization', (t) => expectNoRollback(t, cluster, release))
@@ -84,9 +69,6 @@ export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
   })
   await Promise.all(cluster.members.map(({ node }) => node.kill()))
 
-  await t.test('is restored by the current build from its backup', (t) =>
-    expectRestore(t, releasedBackup, { release, build: current }),
-  )
   await t.test('is restored by the release from a backup that the current build took before finalization', (t) =>
     expectRestore(t, unfinalizedBackup, { release, build: release }),
   )
@@ -94,7 +76,11 @@ export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
 
 async function expectIncomplete(t: Test, member: Member, release: Build): Promise<void> {
   const rejection = { status: 409, body: { code: 'upgrade_incomplete', detail: new RegExp(release.version) } }
-  t.match(await member.post(finalize), rejection, 'finalization is rejected while a member runs the release')
+  t.match(
+    await member.post('/v1/cluster/finalize-upgrade'),
+    rejection,
+    'finalization is rejected while a member runs the release',
+  )
 }
 
 /** Runs `can-stop` against a node of each build, while only the last member still runs the release. */
@@ -119,8 +105,7 @@ async function finalizeAndCrash(t: Test, cluster: MixedCluster, release: Build):
   const member = cluster.member(0)
   t.equal(await member.version(), release.clusterVersion, 'the upgrade is not finalized yet')
   const stored = [await storeTombstones(cluster, release, 'unfinalized')]
-  await until('the upgrade is finalized', async () => (await member.post(finalize)).status === 200)
-  await cluster.reachesVersion(current.clusterVersion)
+  await cluster.finalize()
   stored.push(await storeTombstones(cluster, current, 'finalized'), await storeRecords(cluster, current, 'current'))
   await member.checkpoint()
   await member.node.kill()
@@ -135,16 +120,10 @@ async function expectNoRollback(t: Test, cluster: MixedCluster, release: Build):
   restored.start(release, { restore: (await backUp(cluster)).file })
   t.equal(await restored.node.exited(), exitCodes.backup_damaged.code, 'the release rejects a backup')
 
-  if (isAtLeast(release, '0.2.0')) {
-    t.match(restored.node.log, new RegExp(`cluster (at )?version ${current.clusterVersion}`))
-    const { id, peerAddress } = await cluster.startJoiner('n5', release)
-    const rejection = { status: 409, body: { detail: `version ${current.clusterVersion}` } }
-    t.match(
-      await member.post('/v1/cluster/members', { id, address: peerAddress }),
-      rejection,
-      'the release cannot join',
-    )
-  }
+  t.match(restored.node.log, new RegExp(`cluster (at )?version ${current.clusterVersion}`))
+  const { id, peerAddress } = await cluster.startJoiner('n5', release)
+  const rejection = { status: 409, body: { detail: `version ${current.clusterVersion}` } }
+  t.match(await member.post('/v1/cluster/members', { id, address: peerAddress }), rejection, 'the release cannot join')
 
   await member.stop()
   member.start(release)
@@ -152,27 +131,4 @@ async function expectNoRollback(t: Test, cluster: MixedCluster, release: Build):
   t.match(member.node.log, /newer_format.*written by a later version/)
   member.start(current)
   await member.ready()
-}
-
-/** Recovers a copy of the first member's data directory, in which the backup's session has the largest TTL. */
-async function expectRecovery(
-  t: Test,
-  old: MixedCluster,
-  { release, backup }: { readonly release: Build; readonly backup: Backup },
-): Promise<void> {
-  const { id, node } = old.member(0)
-  const cluster = await MixedCluster.prepare(t, release, 1)
-  const member = cluster.member(0)
-  const data = member.node.directory
-  cpSync(node.directory, data, { recursive: true })
-  const others = old.members.slice(1).map((other) => other.id)
-  const recovery = await cluster.startCli(current, ['recover', '--data', data, '--confirm-lost', others.join()]).exit
-  t.has(recovery, { code: 0 })
-  member.start(current, { id, members: `${id}=${member.peerAddress}` })
-  await member.ready()
-  const { body } = await member.post(`${backup.lock}/acquire`)
-  t.ok(Number(body['quarantineMs']) > 3_000_000, 'the quarantine covers the old session')
-  if (isAtLeast(release, '0.2.0')) await expectRunDone(t, member)
-  await member.post('/v1/cluster/quarantine/shorten', { remainingMs: 0 })
-  t.ok(tokenIn(await member.post(`${backup.lock}/acquire`)) > backup.token, 'fencing tokens keep growing')
 }

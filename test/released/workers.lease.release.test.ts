@@ -7,7 +7,7 @@ import { LockClient } from '../../src/client/index.ts'
 import type { PartitionWork } from '../../src/client/index.ts'
 import { deathOf, isAlive } from '../support/processes/command-line.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { current, fileOf, importClient, latestRelease, releaseOf, startScript } from './builds.ts'
+import { current, fileOf, importClient, latestRelease, startScript } from './builds.ts'
 import { MixedCluster } from './mixed-cluster.ts'
 
 t.setTimeout(900_000)
@@ -104,29 +104,6 @@ t.test('a partition whose command fails shows its cause, and moves', async (t) =
   await until('the cause is shown', async () => /^1 .* exit code 7$/m.test(await operate('partitions', 'failing')))
   const old = clientOf(t).partitions('failing', 2, untilAborted)
   await t.resolves(until('both have moved', async () => old.partitions.length === 2))
-})
-
-t.test('workers of 0.6.0 leave their failing partitions where they are once another has two shares', async (t) => {
-  let isDown = false
-  const fail = new AbortController()
-  const work: PartitionWork = async ({ signal }) => {
-    if (!isDown) await once(AbortSignal.any([signal, fail.signal]), 'abort')
-    throw new Error('connection refused')
-  }
-  const { LockClient: OldClient } = await importClient(releaseOf('0.6.0'))
-  const olds = [1, 2, 3].map(() => clientOf(t, OldClient).partitions('outage', 8, work, { onError: () => {} }))
-  const healthy = clientOf(t, LockClient).partitions('outage', 8, untilAborted, { retryMs: 60_000 })
-  const all = [...olds, healthy]
-  await until('the group is balanced', async () => all.every(({ partitions }) => partitions.length === 2))
-  isDown = true
-  fail.abort()
-  await until('all have given up', async () => {
-    const { body } = await cluster.member(1).get('/v1/partitions/outage')
-    return JSON.stringify(body['workers']).match(/"standby"/g)?.length === 3 && body['running'] === 4
-  })
-  // A node counts a partition as running before the grant has reached its worker.
-  await until('the healthy worker has its grants', async () => healthy.partitions.length >= 4)
-  t.equal(healthy.partitions.length, 4)
 })
 
 for (const [holder, joiner] of [

@@ -4,7 +4,7 @@ import t from 'tap'
 import { options } from '../../../src/server/flags.ts'
 import { ownRelease } from '../../../src/base/version.ts'
 import { commandsBelow } from '../../support/docs/pages.ts'
-import { releases } from '../../released/builds.ts'
+import { latestRelease } from '../../released/builds.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import { bootDebian } from './booted-debian.ts'
 import { hostShell, installed } from '../shell.ts'
@@ -122,16 +122,14 @@ t.test('removal leaves only the data, which a new installation reuses', async (t
   await follow('Uninstall')
 })
 
-t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
-  // 0.1.0 had no Debian package, so build one. It had no bundles, and did not notify systemd when it was ready.
+t.test('an upgrade from the latest release keeps settings and locks', async (t) => {
+  // Put the release's program into a copy of the package, with a version that is lower than any other.
   await hostShell(`cd '${packages}'; dpkg-deb --raw-extract holdfast_*.deb former
     rm -r former/usr/lib/holdfast/{build,node_modules,src} former/DEBIAN/md5sums
-    cp -r '${releases[0]?.directory}'/{build,package.json,package-lock.json} former/usr/lib/holdfast
+    cp -r '${latestRelease.directory}'/{build,package.json,package-lock.json} former/usr/lib/holdfast
     (cd former/usr/lib/holdfast; npm ci --omit=dev --prefer-offline --no-audit --no-fund --loglevel=error)
-    sed -i 's/^Version: .*/Version: 0.1.0-1/' former/DEBIAN/control
+    sed -i 's/^Version: .*/Version: 0-1/' former/DEBIAN/control
     echo '# The settings differ between releases.' >>former/etc/holdfast/node.conf
-    sed -i 's|build/bundled/cli|build/src/cli|' former/usr/bin/holdfast
-    sed -i 's/^Type=notify/Type=exec/' former/usr/lib/systemd/system/*
     dpkg-deb -Znone --build former former.deb`)
   await debian(`rm -r /var/lib/holdfast; apt-get install -y ./former.deb; echo '# mine' >>/etc/holdfast/node.conf`)
   await until('the former nodes serve', () => follow('Run three nodes on one host'))

@@ -8,7 +8,7 @@ import { commandNames } from '../surface.ts'
 import { isSuccess, readRecording, scenarios } from './recordings.ts'
 
 export async function uncoveredNames(release: Build): Promise<readonly string[]> {
-  const results = scenarios.flatMap((scenario) => [...readRecording(scenario, release)])
+  const results = scenarios.flatMap((scenario) => [...readRecording(scenario)])
   const steps = results.filter(([, result]) => isSuccess(result)).map(([step]) => step)
   const commands = (await commandNames(release)).flatMap((name) => /^command (.*)(?<! help)$/.exec(name)?.[1] ?? [])
   return [...commands, ...(await routesOf(release))].filter((name) => {

@@ -1,8 +1,6 @@
 // Tests which differences between two results count as a change of behavior.
 import t from 'tap'
-import { releaseOf } from '../builds.ts'
-import { changesBetween, differences, normalize } from './differences.ts'
-import { readRecording } from './recordings.ts'
+import { differences, normalize } from './differences.ts'
 
 t.test('new fields, reworded messages, times and random ids are not differences', async (t) => {
   const before = { detail: 'old', heldMs: 1, at: '2026-01-01T00:00:00Z', holders: [{ id: '0123456789ab' }] }
@@ -23,15 +21,4 @@ t.test('a missing field, and another value, type or length, are differences', as
     'runs: list of 0 -> list of 1',
     'nodes.0.why: "refused" -> "denied"',
   ])
-})
-
-t.test('the recordings show how 0.4.0 broke the scripts of 0.3.0', async (t) => {
-  for (const [scenario, change] of Object.entries({
-    jobs: 'holdfast runs missing --json | code: 0 -> 117',
-    cluster: 'holdfast status # report and open | code: 0 -> 120',
-    node: 'as anonymous holdfast status --json | output.nodes.0.why: "refused" -> "denied"',
-  })) {
-    const recordingOf = (version: string) => readRecording(scenario, releaseOf(version))
-    t.ok(changesBetween(recordingOf('0.3.0'), recordingOf('0.4.0')).includes(change), change)
-  }
 })

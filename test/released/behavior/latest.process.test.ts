@@ -1,16 +1,11 @@
 // Compares the behavior of the current build with the recordings of the latest release.
 import t from 'tap'
-import { latestRelease, releases } from '../builds.ts'
+import { latestRelease } from '../builds.ts'
 import { testBehavior } from './compare.ts'
 import { uncoveredNames } from './coverage.ts'
-import { readRecording, scenarios } from './recordings.ts'
 
 /** A plain request to this route fails. The clients in clients.ts use it for their multiplexed connections. */
 const upgradeRoute = 'GET /v1/calls'
-
-t.test('every release has recordings of the present scenarios', async (t) => {
-  for (const release of releases) t.doesNotThrow(() => scenarios.map((scenario) => readRecording(scenario, release)))
-})
 
 t.test(`the scenarios cover every command and route of ${latestRelease.version}`, async (t) => {
   t.same(await uncoveredNames(latestRelease), [upgradeRoute])

@@ -1,5 +1,5 @@
-// Python, asyncio, Go, the CLI and a Node.js worker of release 0.6.0 share one group and one schedule. The nodes have
-// been upgraded from that release, and the upgrade is not finalized. The work itself records what ran.
+// Python, asyncio, Go, the CLI and a Node.js worker of the latest release share one group and one schedule. The nodes
+// have been upgraded from that release, and the upgrade is not finalized. The work itself records what ran.
 import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
@@ -11,7 +11,7 @@ import { Worker } from '../conformance/external/worker.ts'
 import { buildAdapter } from '../go/go.ts'
 import { isAlive } from '../support/processes/command-line.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { current, importClient, releaseOf } from './builds.ts'
+import { current, importClient, latestRelease } from './builds.ts'
 import { MixedCluster } from './mixed-cluster.ts'
 
 t.setTimeout(1_800_000)
@@ -21,10 +21,9 @@ const commands = { Python: adapters['blocking Python'], asyncio: adapters.asynci
 type Language = keyof typeof commands
 const languages = Object.keys(commands) as Language[]
 
-/** The last release whose nodes lack the calls for schedulers and partition workers. */
-const oldRelease = releaseOf('0.6.0')
-const cluster = await MixedCluster.start(t, oldRelease)
-const released = await importClient(oldRelease)
+const cluster = await MixedCluster.start(t, latestRelease)
+await cluster.restartAll(current)
+const released = await importClient(latestRelease)
 const ttlMs = 12_000
 const catchUp = { catchUpMs: 400 * 86_400_000, retryMs: 0 }
 
@@ -60,17 +59,6 @@ async function killLeader(t: Test): Promise<void> {
   leader.start(current)
   await leader.ready()
 }
-
-t.test('against nodes of the release, each client names the release that it needs', { ...options }, async (t) => {
-  for (const language of languages)
-    for (const recipe of ['schedule', 'partitions'] as const) {
-      const list = recipe === 'schedule' ? { cron: '@daily' } : { count: 1 }
-      const { worker } = await startWorker(t, language, { recipe, lock: 'too-old', ...list })
-      t.match((await worker.next('settled')).message, /0\.7\.0/, `${language}: ${recipe}`)
-    }
-  await cluster.restartAll(current)
-  t.equal(await cluster.member(0).version(), oldRelease.clusterVersion)
-})
 
 /** The log of a group's work. */
 class GroupLog {

@@ -1,5 +1,0 @@
-// Compares the behavior of the current build with the recordings that CI leaves out, mostly those of older releases.
-import t from 'tap'
-import { testBehavior } from './compare.ts'
-
-testBehavior(t, 'release')

@@ -1,0 +1,11 @@
+// The public names of the latest release that the current build lacks on purpose, as surface.ts spells them. The upgrade
+// notes in the changelog must list them too.
+
+/** Exports, commands, flags, exit codes and variables. */
+export const removedPackageNames: readonly string[] = []
+
+/** Exported types. */
+export const removedTypes: readonly string[] = []
+
+/** Routes, fields, values and metrics. */
+export const removedServedNames: readonly string[] = []
