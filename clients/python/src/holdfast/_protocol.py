@@ -1,6 +1,7 @@
 """The calls of one request: it acquires the lock, renews it, and then releases it or withdraws.
 
-All of this runs on the request's thread. `docs/guides/writing-a-client.md` explains the rules.
+All of this runs on the request's thread, and `_renewal` has the steps that a session shares.
+`docs/guides/writing-a-client.md` explains the rules.
 """
 
 from __future__ import annotations
@@ -13,9 +14,10 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from ._activity import background_interval
-from ._clock import backoff, now
-from ._errors import ClientClosed, HoldfastError, LockBusy, LockLost, Unavailable, logger
+from ._clock import now
+from ._errors import HoldfastError, LockBusy, LockLost, logger
 from ._lease import deadline_in
+from ._renewal import LOST_WORK_WAIT, LeaseProtocol
 from ._states import ProtocolState
 from ._tracking.idle_threads import IdleTimer
 from ._transport import Call, Json, LaneName, Response, lock_path
@@ -29,45 +31,31 @@ _POLL = 3.0
 _FIRST_POLL = 0.25
 # The longest wait that one attempt may ask for. Each attempt extends the wait, so the total has no limit.
 _WAIT_MAX = 240.0
-# Leases do not run during an outage, so a grant can outlast its deadline. These limit how long the client waits for the
-# work under a lost lock, how long closing waits for that lock's release, and how long a release is retried.
-_LOST_WORK_WAIT = 300.0
-_LOST_RELEASE_GRACE = 1.0
-_RELEASE_RETRY = 3600.0
 
 
 def tokens_in(grant: Json) -> dict[str, int]:
     return {each["lock"]: each["token"] for each in grant.get("locks", [grant])}
 
 
-class LockProtocol:
+class LockProtocol(LeaseProtocol):
     def __init__(self, request: Request) -> None:
-        self._request = request
+        super().__init__(request)
         self._name = request.name
-        self._lease = request.lease
-        self._transport = request.transport
         self._id = ""
         # Whether the cluster may have queued or granted a request with that ID.
         self._may_exist = False
-        self._renew_at = math.inf
-        self._renewal_failures = 0
         self._idle_timer = IdleTimer()
 
     def run(self) -> None:
         request = self._request
         try:
-            self._acquire()
-            self._keep_alive()
-            if request.is_taken:
-                self._hand_over()
-        except Exception as error:
-            request.failure = error
-            if request.is_taken:
-                logger.warning("lock %r was not released, and expires after its TTL: %s", self._name, error)
-        except BaseException:
-            # gevent can raise KeyboardInterrupt in any thread. The caller must not continue as if it had the lock.
-            request.lose(LockLost("the client's thread was interrupted"))
-            raise
+            with self._recording_failure():
+                self._acquire()
+                self._keep_alive()
+                if request.is_taken:
+                    self._hand_over()
+            if request.is_taken and request.failure is not None:
+                logger.warning("lock %r was not released, and expires after its TTL: %s", self._name, request.failure)
         finally:
             if not request.is_taken:
                 request.advance(ProtocolState.WITHDRAWING)
@@ -152,21 +140,14 @@ class LockProtocol:
             return
         self._may_exist = False
         try:
-            self._call_to_completion(Call("DELETE", f"{self._request.path}/requests/{self._id}", is_withdrawal=True))
+            self._call_to_completion(self._withdrawal_call())
         except HoldfastError as error:
             logger.warning("the request for lock %r was not withdrawn, and expires by itself: %s", self._name, error)
 
-    # Holding.
+    def _withdrawal_call(self) -> Call:
+        return Call("DELETE", f"{self._request.path}/requests/{self._id}", is_withdrawal=True)
 
-    def _keep_alive(self) -> None:
-        """Renews the lease until the caller has left or the lock is lost."""
-        request = self._request
-        while not request.has_caller_left() and request.detect_loss() is None:
-            if now() >= self._renew_at or self._transport.router.claim_refresh():
-                self._try_to_renew()
-            else:
-                interval = min(background_interval(), request.remaining() or math.inf)
-                request.work_calls.sleep(min(self._renew_at - now(), interval))
+    # Holding.
 
     def _keep_for_own_work(self) -> bool:
         """Renews the lease if that is due, and a canceled block's own work is busy. Returns whether it is valid."""
@@ -177,31 +158,8 @@ class LockProtocol:
                 self._try_to_renew()
         return now() < self._lease.deadline
 
-    def _try_to_renew(self) -> None:
-        try:
-            self._extend(self._renew(self._request.grant, self._lease.stop_at))
-            self._renewal_failures = 0
-        except LockLost as loss:
-            self._request.lose(loss)
-        except ClientClosed:
-            # The caller has left, or a closing client has given up on its work.
-            pass
-        except Exception as error:
-            # The lease is still valid. A denied key may be replaced in its file before the deadline.
-            self._renewal_failures += 1
-            self._lease.renewal_failure = str(error)
-            self._renew_at = now() + backoff(self._renewal_failures, first=0.1, longest=1)
-            if self._renewal_failures == 1:
-                logger.warning("could not renew lock %r: %s", self._name, error)
-
     def _renew(self, grant: Json, until: float) -> Response:
         return self._call(self._token_call("renew", grant), until)
-
-    def _extend(self, response: Response) -> None:
-        self._request.extend(deadline_in(response))
-        # Near the maximum hold time a renewal no longer moves the deadline, and the next one would be due at once.
-        ttl = self._lease.ttl
-        self._renew_at = max(self._lease.deadline - ttl * 2 / 3, response.sent_at + ttl / 6)
 
     # Releasing.
 
@@ -249,44 +207,18 @@ class LockProtocol:
             request.lose(LockLost("another client released it", {"endedBy": "released"}))
         logger.debug("released lock %r", self._name)
 
-    def _send_release(self, call: Call) -> Response:
-        """Sends the release. After the client's timeout, it tells the caller of the failure and keeps trying."""
-        request = self._request
-        try:
-            return self._call_to_completion(call)
-        except Unavailable as error:
-            # Without a known cluster, the token of a late release could belong to a holder in a rebuilt one.
-            until = self._lease.deadline if request.cluster is None else now() + _RELEASE_RETRY
-            if now() >= until:
-                raise
-            logger.warning("lock %r was not released, and the client keeps trying: %s", self._name, error)
-            request.failure = error
-            request.advance(ProtocolState.RETRYING_RELEASE)
-            try:
-                return self._transport.call(call, until=until, cancellation=request.handover_calls)
-            except ClientClosed:
-                raise error from None
-
     def _release_lost(self) -> None:
         """Releases a grant that may still exist, once its work has returned. The caller does not wait for this."""
         request = self._request
         request.advance(ProtocolState.RELEASING_LOST)
-        until = now() + _LOST_WORK_WAIT
+        until = now() + LOST_WORK_WAIT
         while not request.has_caller_left():
             if request.handover_calls.is_canceled or now() >= until:
                 return
             request.work_calls.sleep(background_interval())
         if not self._outlast_leftover(lambda: now() < until):
             return
-        for duration in _LOST_RELEASE_GRACE, _RELEASE_RETRY:
-            try:
-                self._transport.call(self._release_call(), until=now() + duration, cancellation=request.handover_calls)
-                return
-            except HoldfastError as error:
-                logger.debug("the lost lock %r was not released: %s", self._name, error)
-                if not isinstance(error, Unavailable):
-                    return
-            request.advance(ProtocolState.RETRYING_LOST)
+        self._send_lost_release()
 
     def _release_call(self) -> Call:
         return self._token_call("release", self._request.grant, self._request.outcome)
@@ -298,17 +230,6 @@ class LockProtocol:
         token = {"token": grant["token"]}
         lane: LaneName = "release" if action == "release" else "renew"
         return Call("POST", path, token | (fields or {}), token, cluster=self._request.cluster, lane=lane)
-
-    def _call(self, call: Call, until: float) -> Response:
-        """Makes a call that is canceled when the caller leaves, unless it leaves work behind that needs the lease."""
-        request = self._request
-        cancellation = request.handover_calls if request.own_work.work else request.work_calls
-        return self._transport.call(call, until=until, cancellation=cancellation)
-
-    def _call_to_completion(self, call: Call) -> Response:
-        """Makes a call that gets the client's whole timeout, even if the client closes."""
-        until = now() + self._request.timeout
-        return self._transport.call(call, until=until, cancellation=self._request.new_cancellation())
 
 
 class MultiLockProtocol(LockProtocol):

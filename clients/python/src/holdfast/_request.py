@@ -93,6 +93,11 @@ class Request(Activity):
         return list(self.fields.get("locks", [self.name]))
 
     @property
+    def subject(self) -> str:
+        """What messages call the request."""
+        return f"lock {self.name!r}"
+
+    @property
     def is_run(self) -> bool:
         return "once" in self.fields
 
@@ -144,7 +149,7 @@ class Request(Activity):
     def stop_reason(self) -> HoldfastError | None:
         """Returns why the work must stop, or None while the lock is certainly held."""
         if self.is_inherited():
-            return LockLost(f"lock {self.name!r} belongs to the parent process, and is not renewed after a fork")
+            return LockLost(f"{self.subject} belongs to the parent process, and is not renewed after a fork")
         with self._changed:
             if self.detect_loss() is not None:
                 return copy.copy(self.loss)
