@@ -17,7 +17,12 @@ def public_names(kind):
 
 
 @pytest.mark.parametrize(
-    ("blocking", "asynchronous"), [(holdfast.Client, holdfast.AsyncClient), (holdfast.Lock, holdfast.AsyncLock)]
+    ("blocking", "asynchronous"),
+    [
+        (holdfast.Client, holdfast.AsyncClient),
+        (holdfast.Lock, holdfast.AsyncLock),
+        (holdfast.Session, holdfast.AsyncSession),
+    ],
 )
 def test_both_interfaces_have_the_same_methods(blocking, asynchronous):
     assert public_names(blocking) == public_names(asynchronous)
@@ -34,6 +39,7 @@ def test_the_reference_names_every_export_method_and_option():
         *inspect.signature(holdfast.Client).parameters,
         *public_names(holdfast.Client),
         *public_names(holdfast.Lock),
+        *public_names(holdfast.Session),
     ]
     reference = (REPOSITORY / "docs/reference/python-api.md").read_text()
     assert "AccessDenied" in names

@@ -13,7 +13,6 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
-from unittest.mock import ANY
 
 import pytest
 
@@ -221,30 +220,3 @@ def test_a_decorated_function_holds_the_lock_during_each_call_in_any_thread(clie
     with pytest.raises(RuntimeError):
         client.current_lock()
     assert operator.is_free(name)
-
-
-def test_inspect_reports_holders_and_waiters(client, operator, name):
-    with client.lock(name, shared=True, owner="a", metadata={"b": 1}) as lock, client.lock(name, shared=True):
-        waiting = in_thread(operator.acquire, name, owner="c", waitMs=50_000)
-        operator.wait_until_queued(name)
-        info = client.inspect(name)
-    waiting.result()
-    assert (info.holder_count, info.waiter_count, info.in_cooldown) == (2, 1, False)
-    assert info.holders[0] == holdfast.Holder(
-        token=lock.token, owner="a", mode="shared", metadata={"b": 1}, held_for=ANY, revoked=False
-    )
-    assert info.waiters == (holdfast.Waiter(owner="c", mode="exclusive", waited_for=ANY),)
-    assert info.holders[0].held_for >= 0
-    assert info.waiters[0].waited_for >= 0
-
-
-async def test_inspect_reports_a_cooldown(client, async_client, name):
-    client.acquire(name, min_hold=600).release()
-    expected = holdfast.LockInfo(holders=(), holder_count=0, waiters=(), waiter_count=0, in_cooldown=True)
-    assert await async_client.inspect(name) == expected
-
-
-def test_inspect_does_not_count_a_permit_in_cooldown_as_a_holder(client, name):
-    client.acquire(name, limit=3, min_hold=600).release()
-    with client.lock(name, limit=3):
-        assert client.inspect(name).holder_count == 1

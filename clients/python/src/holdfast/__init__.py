@@ -6,8 +6,8 @@
 `Client` blocks, and `AsyncClient` is for asyncio. `holdfast.postgres` checks fencing tokens in PostgreSQL.
 """
 
-from ._asyncio import AsyncClient, AsyncLock
-from ._blocking import Client, Lock, Running
+from ._asyncio import AsyncClient, AsyncLock, AsyncSession
+from ._blocking import Client, Lock, Running, Session
 from ._blocks import AsyncBlock, AsyncLockBlock, Block, LockBlock
 from ._clock import now
 from ._core import OnceResult
@@ -21,11 +21,13 @@ from ._errors import (
     LockBusy,
     LockLost,
     RunMissed,
+    SessionEnded,
     StaleToken,
     Unavailable,
 )
-from ._inspection import Holder, LockInfo, Waiter
-from ._options import HoldOptions, LockOptions, PartitionOptions, RunOptions, ScheduleOptions
+from ._inspection import Holder, LockInfo, LockSummary, Waiter
+from ._options import HoldOptions, LockOptions, PartitionOptions, RunOptions, ScheduleOptions, SessionOptions
+from ._request import QueuePosition
 from ._uninterrupted import uninterrupted
 
 __version__ = "1.3.0"
@@ -36,6 +38,7 @@ __all__ = [
     "AsyncClient",
     "AsyncLock",
     "AsyncLockBlock",
+    "AsyncSession",
     "AttemptsExhausted",
     "Block",
     "Client",
@@ -51,12 +54,17 @@ __all__ = [
     "LockInfo",
     "LockLost",
     "LockOptions",
+    "LockSummary",
     "OnceResult",
     "PartitionOptions",
+    "QueuePosition",
     "RunMissed",
     "RunOptions",
     "Running",
     "ScheduleOptions",
+    "Session",
+    "SessionEnded",
+    "SessionOptions",
     "StaleToken",
     "Unavailable",
     "Waiter",

@@ -9,7 +9,7 @@ import math
 import os
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from ._cancellation import Forked, ProcessCancellation
 from ._clock import CLOCK_CHECK_INTERVAL, check_interval, now, waiting_check_interval
@@ -21,7 +21,9 @@ _running: set["Activity"] = set()
 
 def open_activities() -> list["Activity"]:
     """Returns the requests and workers of all clients in this process that are not cleaned up."""
-    return [activity for activity in _running.copy() if not activity.is_cleaned_up()]
+    running = _running.copy()
+    parts = {part for activity in running for part in activity.parts()}
+    return [activity for activity in running | parts if not activity.is_cleaned_up()]
 
 
 def background_interval() -> float:
@@ -55,6 +57,11 @@ class Activity(ABC):
         self._changed = threading.Condition(threading.RLock())
         self._listeners: set[Callable[[], object]] = set()
 
+    @property
+    def subject(self) -> str:
+        """What messages call it."""
+        return f"lock {self.name!r}"
+
     @abstractmethod
     def close(self) -> None:
         """Asks the work to stop, and does not wait for it."""
@@ -79,9 +86,13 @@ class Activity(ABC):
     def _serve(self) -> None:
         """Makes all the calls, on the activity's thread."""
 
+    def parts(self) -> Iterable["Activity"]:
+        """Returns the activities that rely on its thread, and may have none of their own."""
+        return ()
+
     def start(self, threads: ThreadCache) -> None:
         """Raises RuntimeError if the process has run out of threads, or is exiting."""
-        threads.run(self._run, name=f"holdfast {self.name}")
+        self._run_in_thread(self._serve, threads)
 
     def abandon(self) -> None:
         """Gives up the handover, because the closing client waits no longer."""
@@ -130,10 +141,13 @@ class Activity(ABC):
         for listener in list(self._listeners):
             listener()
 
-    def _run(self) -> None:
+    def _run_in_thread(self, calls: Callable[[], None], threads: ThreadCache) -> None:
+        threads.run(lambda: self._run(calls), name=f"holdfast {self.name}")
+
+    def _run(self, calls: Callable[[], None]) -> None:
         _running.add(self)
         try:
             with contextlib.suppress(Forked):
-                self._serve()
+                calls()
         finally:
             _running.discard(self)

@@ -15,20 +15,21 @@ from datetime import date
 from typing import TYPE_CHECKING, Any, overload
 
 from ._activity import Activity
-from ._blocks import AsyncLockBlock, awaited
+from ._blocks import AsyncBlock, AsyncLockBlock, awaited
 from ._cancellation import Cancellation
 from ._clock import Duration
 from ._closing import Wait
-from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
+from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError, logger
-from ._inspection import LockInfo, lock_info, read_call
+from ._inspection import LockInfo, LockSummary, lock_pages, read_call, read_lock
 from ._options import (
     HoldOptions,
     LockOptions,
     PartitionOptions,
     RunOptions,
     ScheduleOptions,
+    SessionOptions,
     check_work,
     election_fields,
     lock_fields,
@@ -36,9 +37,9 @@ from ._options import (
     run_fields,
     wait_seconds,
 )
-from ._request import Request
+from ._request import QueueHandler, Request, logging_handler_failure
+from ._session import SessionRequest
 from ._tracking.leftover import BlockWork, Leftover
-from ._transport import Json
 from ._uninterrupted import anyio_shield
 from ._worker import Worker, WorkRequest, current_work
 
@@ -88,95 +89,57 @@ class AsyncLock(BaseLock):
         self._request.conclude(must_confirm=True)
 
 
-class AsyncClient(BaseClient):
-    """The asyncio counterpart of `Client`, whose methods are documented in full. It is not bound to one event loop."""
-
-    _cancels_blocks = True
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        with anyio_shield():
-            await self.close()
+class _AsyncLocker(BaseLocker):
+    """The methods that a client and a session share."""
 
     def lock(
-        self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]
+        self,
+        name: str,
+        *,
+        wait: Duration | None = 60,
+        on_queued: QueueHandler | None = None,
+        **options: Unpack[LockOptions],
     ) -> AsyncLockBlock[AsyncLock]:
         """Holds the lock during the block. If the lock is lost, the block is canceled and raises LockLost."""
-        return AsyncLockBlock(lambda: self._hold(self._request(name, lock_fields(options), wait_seconds(wait))))
-
-    def current_lock(self) -> AsyncLock:
-        """Returns the lock of the innermost running function that is decorated with this client's `lock`."""
-        return self._current_lock(AsyncLock)
+        return AsyncLockBlock(lambda: self._hold(self._request(name, lock_fields(options), wait, on_queued)))
 
     def try_lock(self, name: str, **options: Unpack[LockOptions]) -> AsyncLockBlock[AsyncLock]:
         """Like `lock`, but does not wait. If the lock is busy, it raises LockBusy, and the block does not run."""
         return self.lock(name, wait=0, **options)
 
-    async def acquire(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> AsyncLock:
+    async def acquire(
+        self,
+        name: str,
+        *,
+        wait: Duration | None = 60,
+        on_queued: QueueHandler | None = None,
+        **options: Unpack[LockOptions],
+    ) -> AsyncLock:
         """Acquires the lock until you release it. No task is canceled if it is lost, so watch its `lost` event."""
-        return await self._acquire(self._request(name, lock_fields(options), wait_seconds(wait)))
+        return await self._acquire(self._request(name, lock_fields(options), wait, on_queued))
 
     def lock_all(
-        self, names: Iterable[str], *, wait: Duration | None = 60, **options: Unpack[HoldOptions]
+        self,
+        names: Iterable[str],
+        *,
+        wait: Duration | None = 60,
+        on_queued: QueueHandler | None = None,
+        **options: Unpack[HoldOptions],
     ) -> AsyncLockBlock[AsyncLock]:
         """Like `lock`, for up to 64 exclusive locks that are acquired atomically. The loss of one stops the work."""
         listed = lock_names(names)
-        return AsyncLockBlock(lambda: self._hold(self._multi_request(listed, options, wait)))
+        return AsyncLockBlock(lambda: self._hold(self._multi_request(listed, options, wait, on_queued)))
 
     async def acquire_all(
-        self, names: Iterable[str], *, wait: Duration | None = 60, **options: Unpack[HoldOptions]
+        self,
+        names: Iterable[str],
+        *,
+        wait: Duration | None = 60,
+        on_queued: QueueHandler | None = None,
+        **options: Unpack[HoldOptions],
     ) -> AsyncLock:
         """Like `acquire`, for up to 64 exclusive locks that are acquired atomically, and released together."""
-        return await self._acquire(self._multi_request(names, options, wait))
-
-    @overload
-    async def once(
-        self,
-        job: str,
-        run: str | date,
-        work: Callable[[AsyncLock], Awaitable[T]],
-        *,
-        wait: Duration | None = None,
-        **options: Unpack[RunOptions],
-    ) -> OnceResult[T]: ...
-
-    @overload
-    async def once(
-        self,
-        job: str,
-        run: str | date,
-        work: Callable[[AsyncLock], T],
-        *,
-        wait: Duration | None = None,
-        **options: Unpack[RunOptions],
-    ) -> OnceResult[T]: ...
-
-    async def once(
-        self,
-        job: str,
-        run: str | date,
-        work: Callable[[AsyncLock], Awaitable[T] | T],
-        *,
-        wait: Duration | None = None,
-        **options: Unpack[RunOptions],
-    ) -> OnceResult[T]:
-        """Executes one run of a job, or waits as a standby until another client has completed it.
-
-        A call makes at most one attempt. If the work raises or loses the lock, the call raises, and a standby or a
-        later call makes the next attempt. Work that continues after losing the lock can overlap with that attempt.
-        Raises AttemptsExhausted if the run was given up.
-        """
-        check_work(work)
-        request = self._request(job, run_fields(run, options), wait_seconds(wait))
-        try:
-            async with self._hold(request) as lock:
-                return OnceResult(ran=True, result=await _execute(work, lock), owner=request.fields["owner"])
-        except HoldfastError as error:
-            return done_elsewhere(request, error)
-        finally:
-            request.free_abandoned_resources()
+        return await self._acquire(self._multi_request(names, options, wait, on_queued))
 
     async def lead(
         self,
@@ -186,6 +149,7 @@ class AsyncClient(BaseClient):
         value: object = None,
         on_error: ErrorHandler | None = None,
         retry_denied: bool = False,
+        on_queued: QueueHandler | None = None,
         **options: Unpack[HoldOptions],
     ) -> None:
         """Campaigns in an election, and awaits `work` whenever this client becomes the leader."""
@@ -193,7 +157,7 @@ class AsyncClient(BaseClient):
         fields = election_fields(value, options)
         campaign = Campaign(on_error, retry_denied=retry_denied)
         while True:
-            request = self._campaign_request(name, fields, delay=campaign.delay)
+            request = self._campaign_request(name, fields, on_queued, delay=campaign.delay)
             try:
                 async with self._hold(request) as lock:
                     await _execute(work, lock)
@@ -205,6 +169,122 @@ class AsyncClient(BaseClient):
                     await campaign.handler_result
             finally:
                 request.free_abandoned_resources()
+
+    async def _acquire(self, request: Request) -> AsyncLock:
+        try:
+            self._client._process.start(request)
+            return await self._take(request)
+        except BaseException as error:
+            await _finish(request, error)
+            raise
+
+    async def _take(self, request: Request) -> AsyncLock:
+        if request.on_queued is not None:
+            await _report_positions(request, request.on_queued)
+        await _wait_for(request, request.has_acquire_result)
+        request.take()
+        return AsyncLock(self._client, request)
+
+    @contextlib.asynccontextmanager
+    async def _hold(self, request: Request) -> AsyncIterator[AsyncLock]:
+        try:
+            self._client._start_block(request, holder=asyncio.current_task())
+            lock = await self._take(request)
+            with _outlasting_threads(request, delegates_work=self._client._delegates_work), _cancel_on_stop(request):
+                yield lock
+        except BaseException as error:
+            await _finish(request, error)
+            raise
+        await _finish(request, None)
+        request.conclude(must_confirm=False)
+
+
+class AsyncSession(_AsyncLocker, BaseSession):
+    """One lease for many locks, which end together. `Session` has the full documentation."""
+
+    @property
+    def lost(self) -> AsyncLostEvent:
+        """An event that is set when the work under all its locks must stop: it is lost, revoked or closing."""
+        return AsyncLostEvent(self._session)
+
+    async def close(self, timeout: Duration | None = None) -> None:
+        """Ends its waits, cancels its blocks, waits until they have ended, and then releases all its locks."""
+        await _await_all(self._closing(timeout, caller=asyncio.current_task()).hand_over())
+
+
+class AsyncClient(_AsyncLocker, BaseClient):
+    """The asyncio counterpart of `Client`, whose methods are documented in full. It is not bound to one event loop."""
+
+    _cancels_blocks = True
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        with anyio_shield():
+            await self.close()
+
+    def session(self, **options: Unpack[SessionOptions]) -> AsyncBlock[AsyncSession]:
+        """Opens a session for the block, and closes it afterwards. Raises LockLost at the end if it was lost."""
+        return AsyncBlock(lambda: self._hold_session(self._session_request(options)))
+
+    async def open_session(self, **options: Unpack[SessionOptions]) -> AsyncSession:
+        """Opens a session, and renews it until you call its `close`."""
+        return await self._open_session(self._session_request(options))
+
+    def current_lock(self) -> AsyncLock:
+        """Returns the lock of the innermost running function that is decorated with this client's `lock`."""
+        return self._current_lock(AsyncLock)
+
+    @overload
+    async def once(
+        self,
+        job: str,
+        run: str | date,
+        work: Callable[[AsyncLock], Awaitable[T]],
+        *,
+        wait: Duration | None = None,
+        on_queued: QueueHandler | None = None,
+        **options: Unpack[RunOptions],
+    ) -> OnceResult[T]: ...
+
+    @overload
+    async def once(
+        self,
+        job: str,
+        run: str | date,
+        work: Callable[[AsyncLock], T],
+        *,
+        wait: Duration | None = None,
+        on_queued: QueueHandler | None = None,
+        **options: Unpack[RunOptions],
+    ) -> OnceResult[T]: ...
+
+    async def once(
+        self,
+        job: str,
+        run: str | date,
+        work: Callable[[AsyncLock], Awaitable[T] | T],
+        *,
+        wait: Duration | None = None,
+        on_queued: QueueHandler | None = None,
+        **options: Unpack[RunOptions],
+    ) -> OnceResult[T]:
+        """Executes one run of a job, or waits as a standby until another client has completed it.
+
+        A call makes at most one attempt. If the work raises or loses the lock, the call raises, and a standby or a
+        later call makes the next attempt. Work that continues after losing the lock can overlap with that attempt.
+        Raises AttemptsExhausted if the run was given up.
+        """
+        check_work(work)
+        request = self._request(job, run_fields(run, options), wait, on_queued)
+        try:
+            async with self._hold(request) as lock:
+                return OnceResult(ran=True, result=await _execute(work, lock), owner=request.fields["owner"])
+        except HoldfastError as error:
+            return done_elsewhere(request, error)
+        finally:
+            request.free_abandoned_resources()
 
     async def schedule(
         self,
@@ -245,12 +325,23 @@ class AsyncClient(BaseClient):
         await tasks.run()
 
     async def inspect(self, name: str) -> LockInfo:
-        """Returns the current holders and waiters of a lock."""
-        return lock_info(await self._read(name))
+        """Returns all holders and waiters of a lock."""
+        cancellation = self._cancellation()
+        return await _in_thread(lambda: read_lock(name, self._reader(cancellation)), cancellation)
+
+    async def list_locks(self, prefix: str = "") -> AsyncGenerator[LockSummary, None]:
+        """Yields the locks with this prefix that are held or waited for, in the order of their names."""
+        cancellation = self._cancellation()
+        pages = lock_pages(prefix, self._reader(cancellation))
+        while (page := await _in_thread(lambda: next(pages, None), cancellation)) is not None:
+            for lock in page:
+                yield lock
 
     async def leader(self, name: str) -> Leader | None:
         """Returns the current leader of an election, or None if it has none."""
-        return leader_in(await self._read(name))
+        call = read_call(name)
+        cancellation = self._cancellation()
+        return leader_in(await _in_thread(lambda: self._call(call, cancellation), cancellation))
 
     async def observe(self, name: str) -> AsyncGenerator[Leader | None, None]:
         """Yields the current leader and then each change. It outlasts outages, and ends when the client is closed."""
@@ -275,36 +366,25 @@ class AsyncClient(BaseClient):
         finally:
             closing.finish_in_background()
 
-    async def _read(self, name: str) -> Json:
-        call = read_call(name)
-        cancellation = self._cancellation()
-        return await _in_thread(lambda: self._call(call, cancellation), cancellation)
-
-    async def _acquire(self, request: Request) -> AsyncLock:
+    async def _open_session(self, request: SessionRequest) -> AsyncSession:
         try:
             self._process.start(request)
-            return await self._take(request)
-        except BaseException as error:
-            await _finish(request, error)
+            await _wait_for(request, request.has_acquire_result)
+            request.take()
+            return AsyncSession(self, request)
+        except BaseException:
+            request.close()
             raise
-
-    async def _take(self, request: Request) -> AsyncLock:
-        await _wait_for(request, request.has_acquire_result)
-        request.take()
-        return AsyncLock(self, request)
 
     @contextlib.asynccontextmanager
-    async def _hold(self, request: Request) -> AsyncIterator[AsyncLock]:
+    async def _hold_session(self, request: SessionRequest) -> AsyncIterator[AsyncSession]:
+        session = await self._open_session(request)
         try:
-            self._start_block(request, holder=asyncio.current_task())
-            lock = await self._take(request)
-            with _outlasting_threads(request, delegates_work=self._delegates_work), _cancel_on_stop(request):
-                yield lock
-        except BaseException as error:
-            await _finish(request, error)
-            raise
-        await _finish(request, None)
-        request.conclude(must_confirm=False)
+            yield session
+        finally:
+            with anyio_shield():
+                await session.close()
+        session._raise_loss()
 
 
 class _WorkerTasks:
@@ -510,6 +590,15 @@ async def _wait_for(activity: Activity, condition: Callable[[], bool], timeout: 
 async def _await_all(waits: Iterable[Wait]) -> None:
     for wait in waits:
         await _wait_for(wait.activity, wait.is_over, wait.timeout)
+
+
+async def _report_positions(request: Request, on_queued: QueueHandler) -> None:
+    """Calls the handler with each new queue position, until the wait is over."""
+    while await _wait_for(request, request.has_acquire_news) and (position := request.next_position()):
+        with logging_handler_failure(request):
+            result = on_queued(position)
+            if inspect.isawaitable(result):
+                await result
 
 
 async def _finish(request: Request, error: BaseException | None) -> None:

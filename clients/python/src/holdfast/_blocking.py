@@ -5,24 +5,26 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import itertools
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import date
 from typing import TYPE_CHECKING, Any
 
-from ._blocks import NEEDS_ASYNC_CLIENT, LockBlock, completed
+from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
 from ._clock import Duration
 from ._closing import block_on
-from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
+from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError
-from ._inspection import LockInfo, lock_info, read_call
+from ._inspection import LockInfo, LockSummary, lock_pages, read_call, read_lock
 from ._options import (
     HoldOptions,
     LockOptions,
     PartitionOptions,
     RunOptions,
     ScheduleOptions,
+    SessionOptions,
     check_work,
     election_fields,
     lock_fields,
@@ -30,7 +32,8 @@ from ._options import (
     run_fields,
     wait_seconds,
 )
-from ._request import Request
+from ._request import QueueHandler, Request, logging_handler_failure
+from ._session import SessionRequest
 from ._states import ClientState
 from ._work_threads import WorkThreads
 from ._worker import Worker, WorkRequest, current_work
@@ -112,71 +115,62 @@ class Running:
         return has_ended
 
 
-class Client(BaseClient):
-    """A client of a Holdfast cluster. Threads can share it, and a child process can keep using it after a fork."""
+class _Locker(BaseLocker):
+    """The methods that a client and a session share."""
 
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
-
-    def lock(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> LockBlock[Lock]:
+    def lock(
+        self,
+        name: str,
+        *,
+        wait: Duration | None = 60,
+        on_queued: QueueHandler | None = None,
+        **options: Unpack[LockOptions],
+    ) -> LockBlock[Lock]:
         """Acquires the lock, renews it in the background, and releases it when the block ends.
 
         Raises LockBusy if the lock is not free within `wait`; None waits indefinitely. Raises LockLost at the end of
         the block if the lock was lost meanwhile, even if the work completed. As a decorator, it holds the lock during
         each call of the function.
         """
-        return LockBlock(lambda: self._hold(self._request(name, lock_fields(options), wait_seconds(wait))))
-
-    def current_lock(self) -> Lock:
-        """Returns the lock of the innermost running function that is decorated with this client's `lock`."""
-        return self._current_lock(Lock)
+        return LockBlock(lambda: self._hold(self._request(name, lock_fields(options), wait, on_queued)))
 
     def try_lock(self, name: str, **options: Unpack[LockOptions]) -> LockBlock[Lock]:
         """Like `lock`, but does not wait. If the lock is busy, it raises LockBusy, and the block does not run."""
         return self.lock(name, wait=0, **options)
 
-    def acquire(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> Lock:
+    def acquire(
+        self,
+        name: str,
+        *,
+        wait: Duration | None = 60,
+        on_queued: QueueHandler | None = None,
+        **options: Unpack[LockOptions],
+    ) -> Lock:
         """Acquires the lock, and renews it until you call its `release`. Closing the client does not release it."""
-        return self._acquire(self._request(name, lock_fields(options), wait_seconds(wait)))
+        return self._acquire(self._request(name, lock_fields(options), wait, on_queued))
 
     def lock_all(
-        self, names: Iterable[str], *, wait: Duration | None = 60, **options: Unpack[HoldOptions]
+        self,
+        names: Iterable[str],
+        *,
+        wait: Duration | None = 60,
+        on_queued: QueueHandler | None = None,
+        **options: Unpack[HoldOptions],
     ) -> LockBlock[Lock]:
         """Like `lock`, for up to 64 exclusive locks that are acquired atomically. The loss of one stops the work."""
         listed = lock_names(names)
-        return LockBlock(lambda: self._hold(self._multi_request(listed, options, wait)))
+        return LockBlock(lambda: self._hold(self._multi_request(listed, options, wait, on_queued)))
 
-    def acquire_all(self, names: Iterable[str], *, wait: Duration | None = 60, **options: Unpack[HoldOptions]) -> Lock:
-        """Like `acquire`, for up to 64 exclusive locks that are acquired atomically, and released together."""
-        return self._acquire(self._multi_request(names, options, wait))
-
-    def once(
+    def acquire_all(
         self,
-        job: str,
-        run: str | date,
-        work: Callable[[Lock], T],
+        names: Iterable[str],
         *,
-        wait: Duration | None = None,
-        **options: Unpack[RunOptions],
-    ) -> OnceResult[T]:
-        """Executes one run of a job, or waits as a standby until another client has completed it.
-
-        A call makes at most one attempt. If the work raises or loses the lock, the call raises, and a standby or a
-        later call makes the next attempt. Work that continues after losing the lock can overlap with that attempt.
-        Raises AttemptsExhausted if the run was given up.
-        """
-        _check_blocking(work)
-        request = self._request(job, run_fields(run, options), wait_seconds(wait))
-        try:
-            with self._hold(request) as lock:
-                return OnceResult(ran=True, result=completed(work(lock)), owner=request.fields["owner"])
-        except HoldfastError as error:
-            return done_elsewhere(request, error)
-        finally:
-            request.free_abandoned_resources()
+        wait: Duration | None = 60,
+        on_queued: QueueHandler | None = None,
+        **options: Unpack[HoldOptions],
+    ) -> Lock:
+        """Like `acquire`, for up to 64 exclusive locks that are acquired atomically, and released together."""
+        return self._acquire(self._multi_request(names, options, wait, on_queued))
 
     def lead(
         self,
@@ -186,6 +180,7 @@ class Client(BaseClient):
         value: object = None,
         on_error: ErrorHandler | None = None,
         retry_denied: bool = False,
+        on_queued: QueueHandler | None = None,
         **options: Unpack[HoldOptions],
     ) -> None:
         """Campaigns in an election, and calls `work` whenever this client becomes the leader.
@@ -198,7 +193,7 @@ class Client(BaseClient):
         fields = election_fields(value, options)
         campaign = Campaign(on_error, retry_denied=retry_denied)
         while True:
-            request = self._campaign_request(name, fields, delay=campaign.delay)
+            request = self._campaign_request(name, fields, on_queued, delay=campaign.delay)
             try:
                 with self._hold(request) as lock:
                     completed(work(lock))
@@ -208,6 +203,97 @@ class Client(BaseClient):
                     return
             finally:
                 request.free_abandoned_resources()
+
+    def _acquire(self, request: Request) -> Lock:
+        try:
+            self._client._process.start(request)
+            return self._take(request)
+        except BaseException as error:
+            _finish(request, error)
+            raise
+
+    def _take(self, request: Request) -> Lock:
+        if request.on_queued is not None:
+            _report_positions(request, request.on_queued)
+        request.wait_for(request.has_acquire_result)
+        request.take()
+        return Lock(self._client, request)
+
+    @contextlib.contextmanager
+    def _hold(self, request: Request) -> Iterator[Lock]:
+        try:
+            self._client._start_block(request, holder=threading.current_thread())
+            yield self._take(request)
+        except BaseException as error:
+            _finish(request, error)
+            raise
+        _finish(request, None)
+        request.conclude(must_confirm=False)
+
+
+class Session(_Locker, BaseSession):
+    """One lease for many locks, which end together. Threads can share it."""
+
+    @property
+    def lost(self) -> LostEvent:
+        """An event that is set when the work under all its locks must stop: it is lost, revoked or closing."""
+        return LostEvent(self._session)
+
+    def close(self, timeout: Duration | None = None) -> None:
+        """Ends its waits, asks its work to stop, waits until it has, and then releases all its locks.
+
+        That includes the locks from `acquire`. If work outlasts `timeout`, the session is left to expire instead.
+        A call inside its own work returns at once, and the session closes in the background.
+        """
+        block_on(self._closing(timeout, caller=threading.current_thread()).hand_over())
+
+
+class Client(_Locker, BaseClient):
+    """A client of a Holdfast cluster. Threads can share it, and a child process can keep using it after a fork."""
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def session(self, **options: Unpack[SessionOptions]) -> Block[Session]:
+        """Opens a session for the block, and closes it afterwards. Raises LockLost at the end if it was lost."""
+        return Block(lambda: self._hold_session(self._session_request(options)))
+
+    def open_session(self, **options: Unpack[SessionOptions]) -> Session:
+        """Opens a session, and renews it until you call its `close`."""
+        return self._open_session(self._session_request(options))
+
+    def current_lock(self) -> Lock:
+        """Returns the lock of the innermost running function that is decorated with this client's `lock`."""
+        return self._current_lock(Lock)
+
+    def once(
+        self,
+        job: str,
+        run: str | date,
+        work: Callable[[Lock], T],
+        *,
+        wait: Duration | None = None,
+        on_queued: QueueHandler | None = None,
+        **options: Unpack[RunOptions],
+    ) -> OnceResult[T]:
+        """Executes one run of a job, or waits as a standby until another client has completed it.
+
+        A call makes at most one attempt. If the work raises or loses the lock, the call raises, and a standby or a
+        later call makes the next attempt. Work that continues after losing the lock can overlap with that attempt.
+        Raises AttemptsExhausted if the run was given up.
+        """
+        _check_blocking(work)
+        request = self._request(job, run_fields(run, options), wait, on_queued)
+        try:
+            with self._hold(request) as lock:
+                return OnceResult(ran=True, result=completed(work(lock)), owner=request.fields["owner"])
+        except HoldfastError as error:
+            return done_elsewhere(request, error)
+        finally:
+            request.free_abandoned_resources()
 
     def schedule(
         self,
@@ -248,8 +334,12 @@ class Client(BaseClient):
         return self._run_worker(self._partition_worker(group, partitions, options), work, on_error)
 
     def inspect(self, name: str) -> LockInfo:
-        """Returns the current holders and waiters of a lock."""
-        return lock_info(self._call(read_call(name), self._cancellation()))
+        """Returns all holders and waiters of a lock."""
+        return read_lock(name, self._reader(self._cancellation()))
+
+    def list_locks(self, prefix: str = "") -> Iterator[LockSummary]:
+        """Yields the locks with this prefix that are held or waited for, in the order of their names."""
+        return itertools.chain.from_iterable(lock_pages(prefix, self._reader(self._cancellation())))
 
     def leader(self, name: str) -> Leader | None:
         """Returns the current leader of an election, or None if it has none."""
@@ -284,6 +374,25 @@ class Client(BaseClient):
         finally:
             closing.finish_in_background()
 
+    def _open_session(self, request: SessionRequest) -> Session:
+        try:
+            self._process.start(request)
+            request.wait_for(request.has_acquire_result)
+            request.take()
+            return Session(self, request)
+        except BaseException:
+            request.close()
+            raise
+
+    @contextlib.contextmanager
+    def _hold_session(self, request: SessionRequest) -> Iterator[Session]:
+        session = self._open_session(request)
+        try:
+            yield session
+        finally:
+            session.close()
+        session._raise_loss()
+
     def _run_worker(
         self, worker: Worker[Any], work: Callable[[Lock], object], on_error: ErrorHandler | None
     ) -> Running:
@@ -315,30 +424,6 @@ class Client(BaseClient):
                     request.fail_unless_stopped(error)
                 raise
 
-    def _acquire(self, request: Request) -> Lock:
-        try:
-            self._process.start(request)
-            return self._take(request)
-        except BaseException as error:
-            _finish(request, error)
-            raise
-
-    def _take(self, request: Request) -> Lock:
-        request.wait_for(request.has_acquire_result)
-        request.take()
-        return Lock(self, request)
-
-    @contextlib.contextmanager
-    def _hold(self, request: Request) -> Iterator[Lock]:
-        try:
-            self._start_block(request, holder=threading.current_thread())
-            yield self._take(request)
-        except BaseException as error:
-            _finish(request, error)
-            raise
-        _finish(request, None)
-        request.conclude(must_confirm=False)
-
 
 def _check_blocking(work: object, on_error: ErrorHandler | None = None) -> None:
     check_work(work)
@@ -360,6 +445,13 @@ def _report_until_end(worker: Worker[Any], on_error: ErrorHandler) -> None:
             del error
     finally:
         worker.drop_handler()
+
+
+def _report_positions(request: Request, on_queued: QueueHandler) -> None:
+    """Calls the handler with each new queue position, until the wait is over."""
+    while request.wait_for(request.has_acquire_news) and (position := request.next_position()):
+        with logging_handler_failure(request):
+            completed(on_queued(position))
 
 
 def _finish(request: Request, error: BaseException | None) -> None:

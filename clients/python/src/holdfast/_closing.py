@@ -1,4 +1,4 @@
-"""Closes a client without handing over a lock under running work.
+"""Closes a client or a session without handing over a lock under running work.
 
     1. Schedules start no new run, and leaders and partitions are asked to stop.
     2. Scheduled runs drain. The client stays usable, because they may need it.
@@ -16,9 +16,10 @@ import itertools
 import math
 import threading
 import weakref
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
+from typing import Protocol
 
 from ._activity import Activity
 from ._clock import CLOCK_CHECK_INTERVAL, now
@@ -26,6 +27,7 @@ from ._errors import logger
 from ._process import Process
 from ._request import Request
 from ._schedule import Scheduler
+from ._session import SessionRequest
 from ._states import ClientState
 from ._tracking.submissions import unrecorded_threads
 
@@ -60,21 +62,92 @@ def block_on(waits: Iterable[Wait]) -> None:
         wait.activity.wait_for(wait.is_over, wait.timeout)
 
 
-class Closing:
+class _Scope(Protocol):
+    # Whether a call of `close` has said which work it waits for.
+    has_reported_wait: bool
+
+    def activities(self) -> Sequence[Activity]: ...
+
+
+class _BaseClosing:
     """One call of `close` by a thread or task. `limit` is the call's timeout, and `timeout` is that of the client."""
 
-    def __init__(self, process: Process, *, caller: object, limit: float, timeout: float) -> None:
-        self._process = process
+    def __init__(self, scope: _Scope, *, caller: object, limit: float, timeout: float) -> None:
+        self._scope = scope
         self._limit = limit
         self._timeout = timeout
         self._report_at = now() + _REPORT_AFTER
         callers = [caller, *(block.holder for block in _open_blocks())]
         # The activities that cannot end before this call has returned.
-        self._own = {each for each in process.activities() if any(map(each.depends_on, callers))}
+        self._own = {each for each in scope.activities() if any(map(each.depends_on, callers))}
 
     def is_inside_work(self) -> bool:
         """Such a call must not wait at all, because any other work may need a lock or a mutex that its caller holds."""
         return bool(self._own)
+
+    def _wait_while(self, is_pending: Callable[[Activity], bool], until: float = math.inf) -> Iterator[Wait]:
+        def is_over(activity: Activity) -> bool:
+            return activity.is_given_up or not is_pending(activity)
+
+        for activity in self._scope.activities():
+            while not is_over(activity) and now() < until:
+                self._report_long_wait()
+                yield Wait(activity, functools.partial(is_over, activity), min(until - now(), CLOCK_CHECK_INTERVAL))
+
+    def _is_other_work(self, activity: Activity) -> bool:
+        return activity not in self._own and activity.is_working()
+
+    def _report_long_wait(self) -> None:
+        if self._scope.has_reported_wait or now() < self._report_at:
+            return
+        requests = [each for each in self._scope.activities() if isinstance(each, Request) and each.is_working()]
+        if requests:
+            self._scope.has_reported_wait = True
+            logger.warning(
+                "close() has waited %g s for the work under %s, and keeps renewing until that work returns. "
+                "Make the work stop when lock.lost is set, or pass timeout to close()",
+                _REPORT_AFTER,
+                _describe(requests),
+            )
+
+    def _abandon_other_work(self) -> None:
+        for activity in list(filter(self._is_other_work, self._scope.activities())):
+            if isinstance(activity, Request):
+                logger.warning(
+                    "lock %r is left to expire, because its work was still running when close() stopped waiting. "
+                    "Wait for the work first, or pass a longer timeout to close()",
+                    activity.name,
+                )
+            activity.abandon()
+
+
+class SessionClosing(_BaseClosing):
+    """Steps 3 and 4 for one session. The session's own thread closes it afterwards, even if the caller has left."""
+
+    def __init__(self, session: SessionRequest, *, caller: object, limit: float) -> None:
+        super().__init__(session, caller=caller, limit=limit, timeout=session.timeout)
+        self._session = session
+
+    def hand_over(self) -> Iterator[Wait]:
+        session = self._session
+        if session.is_inherited():
+            return
+        session.close_with_locks()
+        if self.is_inside_work():
+            return
+        yield from self._wait_while(self._is_other_work, now() + self._limit)
+        self._abandon_other_work()
+        yield Wait(session, session.has_release_result, session.release_timeout())
+        if session.is_alive():
+            session.abandon()
+
+
+class Closing(_BaseClosing):
+    """All steps, for a client."""
+
+    def __init__(self, process: Process, *, caller: object, limit: float, timeout: float) -> None:
+        super().__init__(process, caller=caller, limit=limit, timeout=timeout)
+        self._process = process
 
     def begin_in_background(self) -> None:
         self._begin_drain()
@@ -130,41 +203,6 @@ class Closing:
         except RuntimeError as error:
             logger.warning("the client does not finish closing, because it cannot start a thread: %s", error)
 
-    def _wait_while(self, is_pending: Callable[[Activity], bool], until: float = math.inf) -> Iterator[Wait]:
-        def is_over(activity: Activity) -> bool:
-            return activity.is_given_up or not is_pending(activity)
-
-        for activity in self._process.activities():
-            while not is_over(activity) and now() < until:
-                self._report_long_wait()
-                yield Wait(activity, functools.partial(is_over, activity), min(until - now(), CLOCK_CHECK_INTERVAL))
-
-    def _is_other_work(self, activity: Activity) -> bool:
-        return activity not in self._own and activity.is_working()
-
-    def _report_long_wait(self) -> None:
-        if self._process.has_reported_wait or now() < self._report_at:
-            return
-        requests = [each for each in self._process.activities() if isinstance(each, Request) and each.is_working()]
-        if requests:
-            self._process.has_reported_wait = True
-            logger.warning(
-                "close() has waited %g s for the work under %s, and keeps renewing until that work returns. "
-                "Make the work stop when lock.lost is set, or pass timeout to close()",
-                _REPORT_AFTER,
-                _describe(requests),
-            )
-
-    def _abandon_other_work(self) -> None:
-        for activity in list(filter(self._is_other_work, self._process.activities())):
-            if isinstance(activity, Request):
-                logger.warning(
-                    "lock %r is left to expire, because its work was still running when close() stopped waiting. "
-                    "Wait for the work first, or pass a longer timeout to close()",
-                    activity.name,
-                )
-            activity.abandon()
-
     def _abandon_manual_locks(self) -> None:
         locks = list(filter(_is_manual_lock, self._process.activities()))
         if locks:
@@ -179,9 +217,7 @@ class Closing:
     def _end(self) -> None:
         for activity in self._process.activities():
             if _is_handing_over(activity):
-                logger.warning(
-                    "the client closed without releasing lock %r, which expires after its TTL", activity.name
-                )
+                logger.warning("the client closed without releasing %s, which expires after its TTL", activity.subject)
             activity.abandon()
         self._process.advance(ClientState.CLOSED)
         self._process.transport.router.close()

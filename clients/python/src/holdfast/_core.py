@@ -4,6 +4,7 @@ import itertools
 import math
 import os
 import socket
+from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
@@ -12,27 +13,31 @@ from typing import Any, Generic, Literal, TypeVar
 from ._blocks import decorated_locks
 from ._cancellation import Cancellation
 from ._clock import Duration, now, seconds
-from ._closing import Closing, enter_block
+from ._closing import Closing, SessionClosing, enter_block
 from ._credential_reader import CredentialReader
 from ._errors import HoldfastError, LockLost, logger
 from ._files import FilePath
+from ._inspection import Reader
 from ._options import (
     HoldOptions,
     PartitionOptions,
     ScheduleOptions,
+    SessionOptions,
     drain_seconds,
     hold_fields,
     lock_names,
     partition_fields,
     schedule_fields,
+    session_fields,
     wait_seconds,
     with_value,
 )
 from ._partitions import PartitionWorker
 from ._process import Process
-from ._request import Request
+from ._request import QueueHandler, Request
 from ._routing import Router
 from ._schedule import Scheduler
+from ._session import MemberRequest, SessionRequest
 from ._settings import Credentials, parse_endpoints
 from ._states import ClientState
 from ._thread_cache import ThreadCache
@@ -62,7 +67,37 @@ def done_elsewhere(request: Request, error: HoldfastError) -> OnceResult[T]:
     return OnceResult(ran=False, result=None, owner=error.details["run"]["owner"])
 
 
-class BaseClient:
+class BaseLocker(ABC):
+    """Acquires locks. Each lock of a client has its own lease, and those of a session share one."""
+
+    @property
+    @abstractmethod
+    def _client(self) -> "BaseClient": ...
+
+    @abstractmethod
+    def _new_request(self, name: str, fields: Json, wait: float) -> Request: ...
+
+    def _request(self, name: str, fields: Json, wait: Duration | None, on_queued: QueueHandler | None) -> Request:
+        if not (on_queued is None or callable(on_queued)):
+            raise TypeError(f"on_queued must be a function that takes the queue position, not {on_queued!r}")
+        request = self._new_request(name, fields, wait_seconds(wait))
+        request.on_queued = on_queued
+        return request
+
+    def _multi_request(
+        self, names: Iterable[str], options: HoldOptions, wait: Duration | None, on_queued: QueueHandler | None
+    ) -> Request:
+        listed = lock_names(names)
+        return self._request(listed[0], hold_fields(options) | {"locks": listed}, wait, on_queued)
+
+    def _campaign_request(self, name: str, fields: Json, on_queued: QueueHandler | None, *, delay: float) -> Request:
+        request = self._request(name, fields, None, on_queued)
+        request.is_continuous = True
+        request.delay = delay
+        return request
+
+
+class BaseClient(BaseLocker):
     # Whether the interface cancels blocks, which can leave their work running in other threads.
     _cancels_blocks = False
 
@@ -141,18 +176,17 @@ class BaseClient:
             self._processes.setdefault(pid, Process(Transport(router, credentials), threads, state))
         return self._processes[pid]
 
-    def _request(self, name: str, fields: Json, wait: float) -> Request:
+    @property
+    def _client(self) -> "BaseClient":
+        return self
+
+    def _new_request(self, name: str, fields: Json, wait: float) -> Request:
         return Request(self._process.transport, name, self._defaults() | fields, wait=wait, timeout=self._timeout)
 
-    def _multi_request(self, names: Iterable[str], options: HoldOptions, wait: Duration | None) -> Request:
-        listed = lock_names(names)
-        return self._request(listed[0], hold_fields(options) | {"locks": listed}, wait_seconds(wait))
-
-    def _campaign_request(self, name: str, fields: Json, *, delay: float) -> Request:
-        request = self._request(name, fields, math.inf)
-        request.is_continuous = True
-        request.delay = delay
-        return request
+    def _session_request(self, options: SessionOptions) -> SessionRequest:
+        fields = self._defaults() | session_fields(options)
+        fields["name"] = fields.pop("owner")
+        return SessionRequest(self._process.transport, fields, timeout=self._timeout)
 
     def _scheduler(self, job: str, cron: str, options: ScheduleOptions) -> Scheduler:
         plan, fields = schedule_fields(cron, options)
@@ -171,8 +205,7 @@ class BaseClient:
         """Starts the request for a block of the given thread or task."""
         process = self._process
         request.holder = holder
-        outer = [each for each in process.activities() if each.depends_on(holder)]
-        if any(isinstance(each, Request) and request.waits_for_own(each) for each in outer):
+        if any(map(request.waits_for_own, process.blocks_of(holder))):
             logger.warning(
                 "this thread or task waits for lock %r, which it already holds: either the call is nested, and locks "
                 "are not reentrant, or a concurrent request took the lock on the same thread. In a coroutine, use "
@@ -194,9 +227,48 @@ class BaseClient:
     def _call(self, call: Call, cancellation: Cancellation) -> Json:
         return self._process.transport.call(call, until=now() + self._timeout, cancellation=cancellation).body
 
+    def _reader(self, cancellation: Cancellation) -> Reader:
+        return lambda call: self._call(call, cancellation)
+
     def _closing(self, timeout: Duration | None, *, caller: object) -> Closing:
-        limit = math.inf if timeout is None else seconds("timeout", timeout, maximum=math.inf)
-        return Closing(self._process, caller=caller, limit=limit, timeout=self._timeout)
+        return Closing(self._process, caller=caller, limit=_closing_limit(timeout), timeout=self._timeout)
+
+
+class BaseSession(BaseLocker):
+    def __init__(self, client: BaseClient, session: SessionRequest) -> None:
+        self._opener = client
+        self._session = session
+        self.id: str = session.id
+        """The ID under which operators see the session."""
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self.id} remaining={self.remaining():.1f}>"
+
+    def check(self) -> None:
+        """Raises LockLost or ClientClosed if the work under all its locks must stop. It sends no request."""
+        self._session.check()
+
+    def remaining(self) -> float:
+        """Returns how many seconds the session lasts without a renewal. Once it is 0, it stays 0."""
+        return self._session.remaining()
+
+    @property
+    def _client(self) -> BaseClient:
+        return self._opener
+
+    def _new_request(self, name: str, fields: Json, wait: float) -> Request:
+        return MemberRequest(self._session, name, fields, wait=wait)
+
+    def _closing(self, timeout: Duration | None, *, caller: object) -> SessionClosing:
+        return SessionClosing(self._session, caller=caller, limit=_closing_limit(timeout))
+
+    def _raise_loss(self) -> None:
+        if self._session.loss is not None:
+            self.check()
+
+
+def _closing_limit(timeout: Duration | None) -> float:
+    return math.inf if timeout is None else seconds("timeout", timeout, maximum=math.inf)
 
 
 class BaseLock:
@@ -210,6 +282,8 @@ class BaseLock:
         """The fencing token of each lock, by name. For a multi-lock, `name` and `token` are those of its first lock."""
         self.token: int = self.tokens[self.name]
         """The fencing token. Send it to the resource with every write, and every read on which one depends."""
+        self.sequence: int | None = grant.get("sequence")
+        """The sequence number of the request. Waiters are served in its order. A partition has none."""
         self.mode: Literal["exclusive", "shared", "permits"] = grant.get("mode", "exclusive")
         self.reading_token: int = grant["fence"] + 1 if self.mode == "shared" else self.token
         """The token for a guarded read. It is the same for all concurrent holders of a shared lock."""

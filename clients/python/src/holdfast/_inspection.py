@@ -1,9 +1,17 @@
-"""The holders and waiters of a lock, as `inspect` reports them."""
+"""The holders and waiters of locks, as `inspect` and `list_locks` report them. Both follow the cursor to its end."""
 
+import urllib.parse
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
+from ._errors import HoldfastError
 from ._transport import Call, Json, lock_path
+
+Reader = Callable[[Call], Json]
+
+_PAGE_SIZE = 1000
+_NEEDS_PAGES = "listing all holders and waiters of a lock needs release 2.0.0 or later: upgrade every node"
 
 
 @dataclass(frozen=True)
@@ -15,6 +23,9 @@ class Holder:
     held_for: float
     """The seconds since the grant."""
     revoked: bool
+    sequence: int
+    session: str | None
+    """The ID of its session, if it has one."""
 
 
 @dataclass(frozen=True)
@@ -23,11 +34,14 @@ class Waiter:
     mode: str
     waited_for: float
     """The seconds in the queue."""
+    sequence: int
+    session: str | None
+    """The ID of its session, if it has one."""
 
 
 @dataclass(frozen=True)
 class LockInfo:
-    """A snapshot of a lock. Long lists are truncated, but the counts are complete."""
+    """A lock with all its holders, in the order of their tokens, and all its waiters, in that of their requests."""
 
     holders: tuple[Holder, ...]
     holder_count: int
@@ -37,21 +51,109 @@ class LockInfo:
     """Whether a minimum hold time or a lock delay of a former holder still blocks the lock."""
 
 
-def read_call(name: str) -> Call:
-    return Call("GET", lock_path(name), expect={"lock": name}, subject=("lock", name))
+@dataclass(frozen=True)
+class LockSummary:
+    """A lock in a listing, with all its holders."""
+
+    name: str
+    holders: tuple[Holder, ...]
+    waiter_count: int
+    in_cooldown: bool
 
 
-def lock_info(lock: Json) -> LockInfo:
-    holders = tuple(
-        Holder(each["token"], each["owner"], each["mode"], each["metadata"], each["heldMs"] / 1000, "revoked" in each)
-        for each in lock["holders"]
-        if each["mode"] != "resting"
-    )
-    cooldowns = len(lock["holders"]) - len(holders)
+def read_call(name: str, query: str = "") -> Call:
+    return Call("GET", lock_path(name) + query, expect={"lock": name}, subject=("lock", name))
+
+
+def read_lock(name: str, read: Reader) -> LockInfo:
+    holders: list[Json] = []
+    waiters: list[Json] = []
+    was_shared = False
+    for page in _pages_of_lock(name, read):
+        is_shared = "holderCount" in page
+        # The lock can change hands between two pages, and an exclusive one must never show two holders.
+        if page["holders"] and not (is_shared and was_shared):
+            holders.clear()
+        holders += page["holders"]
+        waiters += page["queue"] + page.get("waitingForSeveral", [])
+        was_shared = is_shared
+    granted = {each["sequence"] for each in holders}
+    waiters = sorted((each for each in waiters if each["sequence"] not in granted), key=lambda each: each["sequence"])
+    active = _active_holders(holders)
     return LockInfo(
-        holders=holders,
-        holder_count=lock.get("holderCount", len(lock["holders"])) - cooldowns,
-        waiters=tuple(Waiter(each["owner"], each["mode"], each["waitedMs"] / 1000) for each in lock["queue"]),
-        waiter_count=lock["queueLength"],
-        in_cooldown=cooldowns > 0,
+        holders=active,
+        holder_count=len(active),
+        waiters=tuple(map(_waiter, waiters)),
+        waiter_count=len(waiters),
+        in_cooldown=len(active) < len(holders),
     )
+
+
+def lock_pages(prefix: str, read: Reader) -> Iterator[list[LockSummary]]:
+    if not isinstance(prefix, str):
+        raise TypeError(f"prefix must be a string, not {prefix!r}")
+    query: Json = {"prefix": prefix, "limit": _PAGE_SIZE} if prefix else {"limit": _PAGE_SIZE}
+    while True:
+        page = read(Call("GET", "/v1/locks" + _encode(query)))
+        yield [_summary(row, read) for row in page["locks"]]
+        if page["cursor"] is None:
+            return
+        query["cursor"] = page["cursor"]
+
+
+def _pages_of_lock(name: str, read: Reader) -> Iterator[Json]:
+    # Older nodes reject the parameters, and send no cursor.
+    page = read(read_call(name))
+    if "cursor" not in page and _is_truncated(page):
+        raise HoldfastError("invalid_request", _NEEDS_PAGES)
+    yield page
+    while (cursor := page.get("cursor")) is not None:
+        try:
+            page = read(read_call(name, _encode({"cursor": cursor, "limit": _PAGE_SIZE})))
+        except HoldfastError as error:
+            if error.code == "invalid_request":
+                raise HoldfastError(error.code, _NEEDS_PAGES, error.details) from error
+            raise
+        yield page
+
+
+def _is_truncated(page: Json) -> bool:
+    counts = {"holders": "holderCount", "queue": "queueLength", "waitingForSeveral": "severalCount"}
+    return any(page.get(count, 0) > len(page.get(entries, [])) for entries, count in counts.items())
+
+
+def _summary(row: Json, read: Reader) -> LockSummary:
+    name = row["lock"]
+    if row.get("holderCount", 0) > len(row["holders"]):
+        lock = read_lock(name, read)
+        return LockSummary(name, lock.holders, lock.waiter_count, lock.in_cooldown)
+    holders = _active_holders(row["holders"])
+    return LockSummary(
+        name, holders, row["queueLength"] + row.get("severalCount", 0), len(holders) < len(row["holders"])
+    )
+
+
+def _active_holders(holders: list[Json]) -> tuple[Holder, ...]:
+    """The node lists a cooldown as a holder."""
+    return tuple(_holder(each) for each in holders if each["mode"] != "resting")
+
+
+def _holder(holder: Json) -> Holder:
+    return Holder(
+        token=holder["token"],
+        owner=holder["owner"],
+        mode=holder["mode"],
+        metadata=holder["metadata"],
+        held_for=holder["heldMs"] / 1000,
+        revoked="revoked" in holder,
+        sequence=holder["sequence"],
+        session=holder["session"],
+    )
+
+
+def _waiter(waiter: Json) -> Waiter:
+    return Waiter(waiter["owner"], waiter["mode"], waiter["waitedMs"] / 1000, waiter["sequence"], waiter["session"])
+
+
+def _encode(query: Json) -> str:
+    return "?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)

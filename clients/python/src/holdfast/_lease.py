@@ -48,3 +48,23 @@ class Lease:
             return LockLost("it reached its maximum hold time", {"endedBy": "max_hold"})
         cause = f" ({self.renewal_failure})" if self.renewal_failure else ""
         return LockLost(f"its lease was not renewed in time{cause}")
+
+
+class MemberLease(Lease):
+    """The lease of a lock in a session. It ends with that of the session, or at an earlier deadline of its own."""
+
+    def __init__(self, fields: Json, *, session: Lease) -> None:
+        self._session = session
+        super().__init__(fields | {"ttlMs": session.ttl * 1000})
+
+    @property
+    def deadline(self) -> float:
+        return min(self._own_deadline, self._session.deadline)
+
+    @deadline.setter
+    def deadline(self, deadline: float) -> None:
+        self._own_deadline = deadline
+
+    @property
+    def stop_at(self) -> float:
+        return min(self._own_deadline - self.margin, self._session.stop_at)

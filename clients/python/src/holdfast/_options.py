@@ -86,6 +86,17 @@ class PartitionOptions(TypedDict, total=False):
     """Failures count as in a row unless the work ran for this long between them. Default: 3 minutes."""
 
 
+class SessionOptions(TypedDict, total=False):
+    """The options of `session` and `open_session`."""
+
+    ttl: Duration
+    """How long the session and its locks outlive a crashed process. Default: the client's `ttl`."""
+    owner: str
+    """The name under which operators see the session, and by default its locks. Default: the client's `owner`."""
+    metadata: Mapping[str, Any] | None
+    """JSON data of up to 4 KiB that other clients can read."""
+
+
 def reject_generator(work: object) -> None:
     if inspect.isgeneratorfunction(work) or inspect.isasyncgenfunction(work):
         raise TypeError("the work cannot be a generator function, because its body would run after the release")
@@ -123,6 +134,10 @@ def lock_fields(options: LockOptions) -> Json:
 
 def hold_fields(options: HoldOptions) -> Json:
     return _fields(options, HoldOptions)
+
+
+def session_fields(options: SessionOptions) -> Json:
+    return _fields(cast(HoldOptions, options), SessionOptions)
 
 
 def lock_names(names: Iterable[str]) -> list[str]:

@@ -7,6 +7,7 @@ from ._activity import Activity
 from ._cancellation import Cancellation
 from ._errors import ClientClosed
 from ._exit import is_too_late
+from ._request import Request
 from ._schedule import Scheduler
 from ._states import ClientState
 from ._thread_cache import ThreadCache
@@ -24,11 +25,17 @@ class Process:
         self._mutex = threading.RLock()
         # An activity stays alive as long as its thread runs, and a cancellation as long as its call.
         self._activities: weakref.WeakSet[Activity] = weakref.WeakSet()
+        self._blocks: weakref.WeakSet[Request] = weakref.WeakSet()
         self._cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
 
     def activities(self) -> list[Activity]:
         with self._mutex:
             return list(self._activities)
+
+    def blocks_of(self, holder: object) -> list[Request]:
+        """Returns the requests of the open blocks of a thread or task, without visiting thousands of manual locks."""
+        with self._mutex:
+            return [request for request in self._blocks if request.depends_on(holder)]
 
     def live_scheduler(self, job: str) -> Scheduler | None:
         """Returns the scheduler of the job that has not been told to stop."""
@@ -47,6 +54,8 @@ class Process:
                     "Give each task its own job name, or stop the other schedule first"
                 )
             self._activities.add(activity)
+            if isinstance(activity, Request) and activity.holder is not None:
+                self._blocks.add(activity)
         activity.start(self._threads)
 
     def new_cancellation(self) -> Cancellation:

@@ -94,17 +94,21 @@ class LockProtocol(LeaseProtocol):
         # The names of a multi-lock are in the body, which no gateway changes.
         if "locks" not in request.fields:
             call.subject = ("lock", self._name)
+        if request.on_queued is not None:
+            call.poll = 0
         completed_polls = 0
         try:
             while (response := self._call(call, until)).status == 202:
                 completed_polls += 1
+                request.record_position(response.body)
                 # Cluster time stops during an outage, so the cluster may consider the wait far from over.
                 if now() > wait_until + 1:
                     raise LockBusy("wait_timeout", f"lock {self._name!r} was not free within {request.wait:g} seconds")
+                if call.poll > 0:
+                    # A node that is shutting down ends a poll early.
+                    request.work_calls.sleep(response.sent_at + 0.1 - now())
                 # The poll outlasts a short wait, so that the node ends it with a rejection.
                 call.poll = min(_POLL, request.wait + 0.25)
-                # A node that is shutting down ends a poll early.
-                request.work_calls.sleep(response.sent_at + 0.1 - now())
         except BaseException as error:
             # A rejection settles only the attempt that it responds to.
             was_rejected = isinstance(error, HoldfastError) and "status" in error.details
@@ -123,13 +127,12 @@ class LockProtocol(LeaseProtocol):
         grant = response.body
         self._request.cluster = response.cluster
         self._lease.hold_limit = response.sent_at + grant.get("maxValidForMs", math.inf) / 1000
-        self._extend(response)
         if grant.get("mustConfirm"):
             self._call(self._token_call("confirm", grant), until)
-        if now() >= self._renew_at:
-            self._extend(self._renew(grant, until))
-        if now() >= self._lease.stop_at:
-            raise LockLost(f"the grant of lock {self._name!r} arrived so late that it may have expired")
+        self._begin_lease(response, until)
+        self._offer(grant)
+
+    def _offer(self, grant: Json) -> None:
         logger.debug("acquired lock %r with token %d", self._name, tokens_in(grant)[self._name])
         self._request.grant = grant
         self._request.advance(ProtocolState.HOLDING)

@@ -55,6 +55,14 @@ class LeaseProtocol(ABC):
 
     # Renewing.
 
+    def _begin_lease(self, response: Response, until: float) -> None:
+        """Starts the lease that the response grants. Raises LockLost if it has arrived too late to be used."""
+        self._extend(response)
+        if now() >= self._renew_at:
+            self._extend(self._renew(response.body, until))
+        if now() >= self._lease.stop_at:
+            raise LockLost(f"the grant of {self._request.subject} arrived so late that it may have expired")
+
     def _keep_alive(self) -> None:
         """Renews the lease until the caller has left or the lease is lost."""
         request = self._request

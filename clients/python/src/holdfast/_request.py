@@ -10,9 +10,12 @@ that is stuck or starved can lose the lock but cannot hide the loss.
 """
 
 import asyncio
+import contextlib
 import copy
 import math
 import threading
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from datetime import datetime
 
 from ._activity import Activity, open_activities, waiting_interval
@@ -40,6 +43,28 @@ _NO_OUTCOME_ERROR = (
 )
 
 
+@dataclass(frozen=True)
+class QueuePosition:
+    """Where a request waits."""
+
+    sequence: int
+    """The request's sequence number. The lowest one is served first."""
+    position: int | None
+    """1 is next. It is None for a multi-lock, which waits in no single queue."""
+
+
+QueueHandler = Callable[[QueuePosition], object]
+
+
+@contextlib.contextmanager
+def logging_handler_failure(request: "Request") -> Iterator[None]:
+    """Keeps an exception of `on_queued` from ending the wait."""
+    try:
+        yield
+    except Exception:
+        logger.exception("on_queued failed for %s", request.subject)
+
+
 def open_requests() -> list["Request"]:
     """Returns the requests of all clients in this process that are not cleaned up."""
     return [activity for activity in open_activities() if isinstance(activity, Request)]
@@ -50,12 +75,18 @@ class Request(Activity):
     partition: int | str | None = None
     planned_at: datetime | None = None
 
-    def __init__(self, transport: Transport, name: str, fields: Json, *, wait: float, timeout: float) -> None:
+    def __init__(
+        self, transport: Transport, name: str, fields: Json, *, wait: float, timeout: float, lease: Lease | None = None
+    ) -> None:
         super().__init__(transport, name, fields, timeout=timeout)
         self.path = lock_path(name)
         self.wait = wait
         # The backoff before the first attempt.
         self.delay = 0.0
+        self.on_queued: QueueHandler | None = None
+        # The latest position that a node has sent, and the latest that `on_queued` has received.
+        self._position: QueuePosition | None = None
+        self._reported_position: QueuePosition | None = None
 
         self.caller_state = CallerState.WAITING
         # The thread or task whose block holds the lock; None for a lock that is released manually.
@@ -77,7 +108,7 @@ class Request(Activity):
         self.grant: Json = {}
         # The cluster that issued the grant, if it is known.
         self.cluster: str | None = None
-        self.lease = Lease(fields)
+        self.lease = lease or Lease(fields)
         # Whether a node has ended the wait, and no attempt is still in flight. The withdrawal is then a precaution.
         self.is_wait_settled = False
 
@@ -91,11 +122,6 @@ class Request(Activity):
     @property
     def names(self) -> list[str]:
         return list(self.fields.get("locks", [self.name]))
-
-    @property
-    def subject(self) -> str:
-        """What messages call the request."""
-        return f"lock {self.name!r}"
 
     @property
     def is_run(self) -> bool:
@@ -135,6 +161,17 @@ class Request(Activity):
         """Whether the caller can go on to `take`."""
         is_acquiring = self.protocol_state in (ProtocolState.NEW, ProtocolState.ACQUIRING)
         return not is_acquiring or self.must_stop()
+
+    def has_acquire_news(self) -> bool:
+        return self._position != self._reported_position or self.has_acquire_result()
+
+    def next_position(self) -> QueuePosition | None:
+        """Returns the position to pass to `on_queued`, if there is a new one."""
+        position = self._position
+        if position == self._reported_position:
+            return None
+        self._reported_position = position
+        return position
 
     def take(self) -> None:
         """Hands the grant to the caller, or raises the reason why there is none."""
@@ -322,6 +359,11 @@ class Request(Activity):
             self.protocol_state = transition(self.protocol_state, to=state)
         # No caller waits for these two states, and each needless wakeup competes for the GIL.
         if state not in (ProtocolState.ACQUIRING, ProtocolState.RELEASING):
+            self._notify()
+
+    def record_position(self, body: Json) -> None:
+        if self.on_queued is not None:
+            self._position = QueuePosition(body["sequence"], body.get("position"))
             self._notify()
 
     def extend(self, deadline: float) -> None:

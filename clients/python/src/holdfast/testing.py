@@ -14,6 +14,7 @@ from ._clock import now
 from ._core import BaseClient
 from ._errors import LockLost
 from ._request import Request, open_requests
+from ._session import MemberRequest, SessionRequest
 from ._transport import Call, lock_path
 
 __all__ = ["holdfast_client", "holdfast_url", "lose_lock"]
@@ -62,7 +63,9 @@ def _end_test(client: BaseClient) -> None:
     """Interrupts scheduled runs, and releases forgotten locks. Either would delay the next test."""
     client._process.stop()
     for activity in client._process.activities():
-        if isinstance(activity, Request) and activity.is_held_manually():
+        if isinstance(activity, SessionRequest):
+            activity.close_with_locks()
+        elif isinstance(activity, Request) and activity.is_held_manually() and not isinstance(activity, MemberRequest):
             activity.finish(None)
 
 
