@@ -61,13 +61,19 @@ def hold_gil(seconds, *, each):
         ctypes.PyDLL(None).usleep(round(each * 1_000_000))
 
 
+def holders_in(lock):
+    return [{"token": each.token, "sequence": each.sequence, "metadata": each.metadata} for each in lock.holders]
+
+
 class Cell:
     """What both interfaces share. A subclass has `connect`, `run`, `close`, and `spawn` to start the last two."""
 
     clients = {}
+    # The future of each session, by its client and name.
+    sessions = {}
     recipes = ("acquire", "withLock", "once", "lead")
     workers = ("schedule", "partitions")
-    features: tuple[str, ...] = (*workers, "environment", "closeInside")
+    features: tuple[str, ...] = (*workers, "environment", "closeInside", "sessions", "sequence", "inspect")
     without: tuple[str, ...] = ()
 
     def __init__(self, start):
@@ -79,7 +85,22 @@ class Cell:
         except ValueError as error:
             self.report_error(error, "settled")
             return
-        self.options = {"ttl": start["ttlMs"] / 1000, "max_hold": start.get("maxHoldMs", 0) / 1000 or None}
+        if self.recipe in ("inspect", "list"):
+            self.spawn(self.read)
+            return
+        self.ttl = start["ttlMs"] / 1000
+        self.options = {"max_hold": start.get("maxHoldMs", 0) / 1000 or None}
+        self.session, self.opens_session = None, False
+        if "session" in start:
+            opening = Future()
+            self.session = self.sessions.setdefault((self.client, start["session"]), opening)
+            self.opens_session = self.session is opening
+        else:
+            self.options["ttl"] = self.ttl
+        if "metadata" in start:
+            self.options["metadata"] = start["metadata"]
+        if start.get("reportQueue"):
+            self.options["on_queued"] = lambda queued: self.report("queued", **vars(queued))
         self.mode = {"shared": {"shared": True}, "permits": {"limit": start.get("limit")}}.get(start["mode"], {})
         self.value = start.get("value")
         self.busy_seconds = start.get("busyMs", 0) / 1000
@@ -104,6 +125,8 @@ class Cell:
         elif command == "close":
             limit = {"timeout": line["timeoutMs"] / 1000} if "timeoutMs" in line else {}
             self.spawn(lambda: self.close(**limit))
+        elif command == "closeSession":
+            self.spawn(self.close_session)
         elif command == "stop":
             self.spawn(self.stop)
         else:
@@ -122,8 +145,15 @@ class Cell:
         elif self.recipe == "partitions":
             self.report("started", lock, partition=str(lock.partition))
         else:
-            self.report("started", token=lock.token)
-        hold_gil(self.busy_seconds, each=self.options["ttl"] / 20)
+            self.report("started", token=lock.token, sequence=getattr(lock, "sequence", None))
+        hold_gil(self.busy_seconds, each=self.ttl / 20)
+
+    def report_lock(self, info):
+        waiters = [waiter.sequence for waiter in info.waiters]
+        self.report("listed", locks=[{"lock": self.name, "holders": holders_in(info), "waiters": waiters}])
+
+    def report_listing(self, locks):
+        self.report("listed", locks=[{"lock": lock.name, "holders": holders_in(lock)} for lock in locks])
 
     def report_stop(self, lock):
         try:
@@ -155,24 +185,40 @@ class BlockingCell(Cell):
     def connect(self, start):
         return holdfast.Client(start.get("endpoints"), **client_options(start))
 
+    def read(self):
+        with self.settling():
+            if self.recipe == "inspect":
+                self.report_lock(self.client.inspect(self.name))
+            else:
+                self.report_listing(self.client.list_locks(self.name))
+
+    def locker(self):
+        if self.opens_session:
+            try:
+                self.session.set_result(self.client.open_session(ttl=self.ttl))
+            except Exception as error:
+                self.session.set_exception(error)
+        return self.session.result() if self.session else self.client
+
     def run(self):
         with self.settling():
+            locker = self.locker()
             if self.recipe in self.workers:
                 self.running.set_result(getattr(self.client, self.recipe)(*self.arguments, **self.options))
                 self.running.result().wait()
             elif self.recipe == "acquire":
-                lock = self.client.acquire(self.name, **self.options)
+                lock = locker.acquire(self.name, **self.options)
                 try:
                     self.work(lock)
                 finally:
                     lock.release()
             elif self.recipe == "withLock":
-                with self.client.lock(self.name, **self.mode, **self.options) as lock:
+                with locker.lock(self.name, **self.mode, **self.options) as lock:
                     self.work(lock)
             elif self.recipe == "once":
                 self.client.once(self.name, "only", self.work, **self.options)
             else:
-                self.client.lead(self.name, self.work, value=self.value, on_error=self.report_error, **self.options)
+                locker.lead(self.name, self.work, value=self.value, on_error=self.report_error, **self.options)
 
     def work(self, lock):
         inbox = queue.SimpleQueue()
@@ -193,6 +239,10 @@ class BlockingCell(Cell):
         self.client.close(**limit)
         self.report("closed")
 
+    def close_session(self):
+        self.session.result().close()
+        self.report("closed")
+
 
 class ExampleCell(BlockingCell):
     recipes = ("withLock",)
@@ -211,14 +261,30 @@ class AsyncCell(Cell):
         # The event loop keeps only weak references to its tasks.
         self.tasks = [*getattr(self, "tasks", []), asyncio.run_coroutine_threadsafe(function(), self.loop)]
 
+    async def read(self):
+        with self.settling():
+            if self.recipe == "inspect":
+                self.report_lock(await self.client.inspect(self.name))
+            else:
+                self.report_listing([lock async for lock in self.client.list_locks(self.name)])
+
+    async def locker(self):
+        if self.opens_session:
+            try:
+                self.session.set_result(await self.client.open_session(ttl=self.ttl))
+            except Exception as error:
+                self.session.set_exception(error)
+        return await asyncio.wrap_future(self.session) if self.session else self.client
+
     async def run(self):
         with self.settling():
+            locker = await self.locker()
             if self.recipe in self.workers:
                 self.running = asyncio.current_task()
                 with contextlib.suppress(asyncio.CancelledError):
                     await getattr(self.client, self.recipe)(*self.arguments, **self.options)
             elif self.recipe == "acquire":
-                lock = await self.client.acquire(self.name, **self.options)
+                lock = await locker.acquire(self.name, **self.options)
                 watcher = asyncio.create_task(self.watch(lock))
                 try:
                     await self.work(lock)
@@ -226,13 +292,13 @@ class AsyncCell(Cell):
                     watcher.cancel()
                     await lock.release()
             elif self.recipe == "withLock":
-                async with self.client.lock(self.name, **self.mode, **self.options) as lock:
+                async with locker.lock(self.name, **self.mode, **self.options) as lock:
                     await self.work(lock)
             elif self.recipe == "once":
                 await self.client.once(self.name, "only", self.work, **self.options)
             else:
                 options = {"value": self.value, "on_error": self.report_error, **self.options}
-                await self.client.lead(self.name, self.work, **options)
+                await locker.lead(self.name, self.work, **options)
 
     async def watch(self, lock):
         await lock.lost.wait()
@@ -259,6 +325,10 @@ class AsyncCell(Cell):
 
     async def close(self, **limit):
         await self.client.close(**limit)
+        self.report("closed")
+
+    async def close_session(self):
+        await self.session.result().close()
         self.report("closed")
 
 
