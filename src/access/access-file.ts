@@ -1,6 +1,7 @@
 // Parses and validates the access file: identities with their permissions, hashed keys and JWT subjects, and the JWT
 // issuers. Operators edit this JSON by hand, so validation is strict and every error names the JSON path and line: a
 // misspelled `revoked` must not leave a key active. Errors never quote a value, which could be a misplaced secret.
+import { decodeUtf8, notUtf8 } from '../base/utf8.ts'
 import { withoutSecrets } from './access-keys.ts'
 import type { HashedKey } from './access-keys.ts'
 import { JsonSyntaxError, outlineJson } from './json-outline.ts'
@@ -74,9 +75,7 @@ export class AccessFileError extends Error {
 }
 
 /** Throws AccessFileError. */
-export function parseAccessFile(text: string): AccessFile {
-  // Some Windows editors start a file with a byte order mark.
-  const json = text.replace(/^\ufeff/, '')
+export function parseAccessFile(json: string): AccessFile {
   const { lines, duplicate } = outline(json)
   if (duplicate !== null) {
     const message = `${describePath(duplicate.path)} appears twice (lines ${duplicate.firstLine} and ${duplicate.line})`
@@ -92,9 +91,15 @@ export function parseAccessFile(text: string): AccessFile {
   }
 }
 
+/** Throws AccessFileError. */
+export function decodeAccessFile(bytes: Uint8Array): string {
+  const text = decodeUtf8(bytes)
+  if (text === null) throw new AccessFileError(`it ${notUtf8}`)
+  return text
+}
+
 function outline(json: string): JsonOutline {
   if (json.trim() === '') throw new AccessFileError('it is empty')
-  if (json.slice(0, 4).includes('\0')) throw new AccessFileError('it is encoded as UTF-16: save it as UTF-8')
   try {
     return outlineJson(json)
   } catch (error) {

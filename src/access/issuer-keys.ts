@@ -8,6 +8,7 @@ import { resolve } from 'node:path'
 import type * as Jose from 'jose'
 import type { JSONWebKeySet, JWK, JWTVerifyGetKey } from 'jose'
 import { ConfigSource } from '../base/config-source.ts'
+import { decodeUtf8, notUtf8 } from '../base/utf8.ts'
 import { isSafeUrl } from './access-file.ts'
 import type { IssuerEntry } from './access-file.ts'
 import { describeError, download } from './download.ts'
@@ -155,7 +156,7 @@ function fileOf({ keys }: IssuerEntry, directory: string): string | null {
 }
 
 async function readKeys({ issuer, keys }: IssuerEntry, file: string | null): Promise<string> {
-  if (file !== null) return readFile(file, 'utf8')
+  if (file !== null) return readKeysFile(file)
   if (keys !== undefined) return download(keys)
   const found: { issuer?: unknown; jwks_uri?: unknown } = JSON.parse(
     await download(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`),
@@ -172,8 +173,14 @@ async function readKeys({ issuer, keys }: IssuerEntry, file: string | null): Pro
   return download(found.jwks_uri)
 }
 
+async function readKeysFile(file: string): Promise<string> {
+  const text = decodeUtf8(await readFile(file))
+  if (text === null) throw new Error(`${file} ${notUtf8}`)
+  return text
+}
+
 async function parseKeys(text: string): Promise<KeySet> {
-  const set: JSONWebKeySet = JSON.parse(text.replace(/^\ufeff/, ''))
+  const set: JSONWebKeySet = JSON.parse(text)
   const { createLocalJWKSet } = await loadJose()
   return { find: createLocalJWKSet(set), text, fingerprints: new Set(set.keys.flatMap(fingerprintsIn)) }
 }

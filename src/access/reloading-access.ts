@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { accessSettings, ConfigSource } from '../base/config-source.ts'
-import { AccessFileError, parseAccessFile } from './access-file.ts'
+import { AccessFileError, decodeAccessFile, parseAccessFile } from './access-file.ts'
 import type { AccessFile } from './access-file.ts'
 import { Access } from './access.ts'
 import { allKeys, isValidAt, revokedKeyIds } from './edits.ts'
@@ -135,7 +135,7 @@ export class ReloadingAccess {
 }
 
 function read(file: string): Promise<string> {
-  return readFile(file, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
+  return readFile(file).then(decodeAccessFile, ({ code }: NodeJS.ErrnoException) => {
     throw new AccessFileError(`it cannot be read (${code})`)
   })
 }

@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import type { FastifyInstance } from 'fastify'
+import { decodeUtf8 } from '../base/utf8.ts'
 import type { Caller } from '../service/auth/authorizer.ts'
 import { InvalidRequest } from '../service/core/rejections.ts'
 import type { Input } from '../service/core/responder.ts'
@@ -46,10 +47,8 @@ function detectEmptyBody(request: IncomingMessage, done: (isEmpty: boolean) => v
 
 function parse(bytes: Buffer): unknown {
   if (bytes.length === 0) return undefined
-  // Decoding would replace invalid UTF-8, and could make two different requests equal.
-  if (!isUtf8(bytes)) throw new InvalidRequest('body', 'is not valid UTF-8')
-  // PowerShell starts its output with a byte order mark.
-  const text = bytes.toString().replace(/^\ufeff/, '')
+  const text = decodeUtf8(bytes)
+  if (text === null) throw new InvalidRequest('body', 'is not valid UTF-8')
   const body: unknown = JSON.parse(text)
   if (typeof body !== 'object' || body === null || Array.isArray(body))
     throw new InvalidRequest('body', 'is not a JSON object')

@@ -2,7 +2,7 @@
 // records and applies its entries.
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { AccessFileError, parseAccessFile } from '../access/access-file.ts'
+import { AccessFileError, decodeAccessFile, parseAccessFile } from '../access/access-file.ts'
 import { permissionsOf } from '../access/policy.ts'
 import { asError } from '../base/assert.ts'
 import { scopeText } from '../lockfsm/state/scopes.ts'
@@ -49,7 +49,7 @@ export async function withPermissions(policy: RestorePolicy, accessFile: string 
   if (policy.quarantine !== 'auto') return policy
   if (accessFile === undefined) return { ...policy, permissionsIn }
   try {
-    return { ...policy, permissionsIn, permissions: permissionsIn(await readFile(accessFile, 'utf8')) }
+    return { ...policy, permissionsIn, permissions: permissionsIn(decodeAccessFile(await readFile(accessFile))) }
   } catch (error) {
     throw new AccessFileError(`the access file ${accessFile} cannot be used: ${asError(error).message}`)
   }

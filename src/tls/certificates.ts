@@ -99,17 +99,16 @@ export function checkMemberName(certificate: X509Certificate, member: string): s
 
 // ---- parsing
 
-/**
- * OpenSSL gets these blocks instead of the file, because it silently skips or stops at a block that does not start on a
- * line of its own, as after `cat` of a file without a final newline.
- */
+/** Also matches a marker without its counterpart, which OpenSSL would skip silently. */
+const certificateBlock = /-----BEGIN (?:TRUSTED )?CERTIFICATE-----[^-]*-----END [A-Z ]+-----|CERTIFICATE-----/g
+
 function certificatesIn(text: string, file: string): PemCertificate[] {
-  const blocks = text.match(/-----BEGIN (?:TRUSTED )?CERTIFICATE-----[^-]*(?:-----END [A-Z ]+-----)?/g) ?? []
-  if (blocks.length === 0) throw new CredentialsError(`there is no certificate in ${file}${binaryHint(text)}`)
+  const blocks = text.match(certificateBlock) ?? []
+  if (blocks.length === 0) throw new CredentialsError(`there is no certificate in ${file}`)
   try {
     return blocks.map((block) => ({ x509: new X509Certificate(block), pem: `${block}\n`, file }))
   } catch {
-    throw new CredentialsError(`there is a damaged certificate in ${file}`)
+    throw new CredentialsError(`there is a damaged, incomplete or indented certificate in ${file}`)
   }
 }
 
@@ -117,15 +116,12 @@ function keyIn(text: string, file: string): KeyObject {
   if (/BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(text))
     throw new CredentialsError(`the key in ${file} has a passphrase; remove it with \`openssl pkey\``)
   try {
-    return createPrivateKey(text.replaceAll('-----BEGIN', '\n-----BEGIN'))
+    return createPrivateKey(text)
   } catch {
-    throw new CredentialsError(`there is no private key in ${file}${binaryHint(text)}`)
+    throw new CredentialsError(
+      `there is no private key in ${file}: it must be complete PEM that starts on a line of its own, without indentation`,
+    )
   }
-}
-
-/** Bytes that are not valid UTF-8 were decoded as the replacement character. */
-function binaryHint(text: string): string {
-  return text.includes('\uFFFD') ? ': the file is DER, PKCS #12 or UTF-16, and must be converted to PEM' : ''
 }
 
 /** What `openssl x509 -addtrust serverAuth -addtrust clientAuth` appends to a certificate. */

@@ -9,6 +9,7 @@
 import { readFile } from 'node:fs/promises'
 import { checkServerIdentity } from 'node:tls'
 import { ConfigSource } from '../base/config-source.ts'
+import { decodeUtf8, notUtf8 } from '../base/utf8.ts'
 import { CredentialsError, readCredentials } from './certificates.ts'
 import type { Credentials, CredentialTexts } from './certificates.ts'
 import type { CredentialFiles } from './flags.ts'
@@ -168,15 +169,20 @@ export class ReloadingCredentials {
 }
 
 async function readAll({ certificate, key, authorities }: CredentialFiles): Promise<CredentialTexts> {
-  const read = (file: string): Promise<string> =>
-    readFile(file, 'utf8').catch((error: unknown) => {
-      throw unreadable(file, error)
-    })
   return {
     certificate: await read(certificate),
     key: await read(key),
     authorities: authorities === null ? null : await read(authorities),
   }
+}
+
+async function read(file: string): Promise<string> {
+  const bytes = await readFile(file).catch((error: unknown) => {
+    throw unreadable(file, error)
+  })
+  const text = decodeUtf8(bytes)
+  if (text === null) throw new CredentialsError(`${file} ${notUtf8}`)
+  return text
 }
 
 function unreadable(file: string, error: unknown): CredentialsError {

@@ -59,7 +59,6 @@ sign n1-mid n1 365 $leaf mid
 sign n1-sibling n1 365 $leaf sibling
 sign only-cn n1 365 basicConstraints=CA:FALSE root
 openssl x509 -in root.pem -addtrust serverAuth -addtrust clientAuth -out trusted.pem
-openssl x509 -in n1.pem -outform der -out der.pem
 openssl pkcs8 -topk8 -in n1.key -passout pass:x -out pkcs8-locked.key
 openssl ec -in n1.key -aes128 -passout pass:x -out sec1-locked.key`
 execFileSync('bash', ['-ec', script], { cwd: directory, stdio: 'pipe' })
@@ -68,7 +67,7 @@ const pem = (...names: string[]): string => names.map((name) => text(`${name}.pe
 const n1 = (...chain: string[]): CertificateWithKey => ({ certificate: pem(...chain), key: text('n1.key') })
 
 t.test('files as people and other tools assemble them work, until the end of their best path', async (t) => {
-  const combined = pem('n1').trim() + text('n1.key')
+  const combined = pem('n1') + text('n1.key')
   const cases: Record<string, [CertificateWithKey, string | null, number]> = {
     'no newline between two CAs': [n1('n1'), pem('other').trim() + pem('root'), 365],
     'no newline in the chain': [{ ...n1(), certificate: pem('n1-mid').trim() + pem('mid') }, pem('root'), 200],
@@ -99,14 +98,23 @@ t.test('files that peers or clients would reject are rejected, with the cause an
   const good = await issue(['n1'])
   const cases: [CertificateWithKey, string | null, RegExp][] = [
     [{ ...good, key: ours.key }, ca, /^the key in own\.key does not belong to the certificate in own\.pem$/],
-    [{ ...good, key: 'none' }, ca, /^there is no private key in own\.key$/],
+    [{ ...good, key: 'none' }, ca, /^there is no private key in own\.key: it must be complete PEM/],
+    [
+      { ...good, key: good.certificate.trim() + good.key },
+      ca,
+      /^there is no private key in own\.key: .* a line of its own/,
+    ],
     [{ ...good, key: text('pkcs8-locked.key') }, ca, /^the key in own\.key has a passphrase/],
     [{ ...good, key: text('sec1-locked.key') }, ca, /^the key in own\.key has a passphrase/],
     [{ ...good, certificate: good.key }, ca, /^there is no certificate in own\.pem$/],
-    [n1('der'), ca, /^there is no certificate in own\.pem: the file is DER/],
     [good, 'none', /^there is no certificate in ca\.pem$/],
-    [good, ca.replace(/\n[A-Za-z0-9+/]{9}/, '\nAAAAAAAAA'), /^there is a damaged certificate in ca\.pem$/],
-    [good, ca + pem('root').slice(0, 200), /^there is a damaged certificate in ca\.pem$/],
+    [
+      good,
+      ca.replace(/\n[A-Za-z0-9+/]{9}/, '\nAAAAAAAAA'),
+      /^there is a damaged, incomplete or indented certificate in ca\.pem$/,
+    ],
+    [good, ca + pem('root').slice(0, 200), /^there is a damaged, incomplete or indented certificate in ca\.pem$/],
+    [good, ca + pem('root').slice(1), /^there is a damaged, incomplete or indented certificate in ca\.pem$/],
     [good, pem('root'), /^the certificate in own\.pem was not issued by a CA in ca\.pem: its chain needs "CN=test"/],
     [good, good.certificate, /was not issued by a CA in ca\.pem/],
     [n1('n1-mid'), pem('root'), /its chain needs "CN=mid"/],

@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto'
 import { writeFileSync, rmSync } from 'node:fs'
 import t from 'tap'
 import {
@@ -137,4 +138,17 @@ t.test('a warning is logged daily from a month before a certificate expires', as
   day = 41
   await kept.reload()
   t.match(reports[2], { level: 'error', message: /web\.pem has expired/ })
+})
+
+t.test('a file can start with a byte order mark, and is rejected by its name unless it is UTF-8', async (t) => {
+  t.testdir()
+  const ours = await authority()
+  const own = await certificate(ours, ['n1'])
+  const marked = { certificate: `\ufeff${own.certificate}`, key: `\ufeff${own.key}` }
+  const files = writeCredentials(t, 'n1', marked, `\ufeff${ours.certificate}`)
+  await t.resolves(openCredentials(files, 'n1'))
+  for (const content of [Buffer.from(marked.certificate, 'utf16le'), new X509Certificate(own.certificate).raw]) {
+    writeFileSync(files.certificate, content)
+    await t.rejects(openCredentials(files, 'n1'), { message: `${files.certificate} is not valid UTF-8` })
+  }
 })

@@ -1,9 +1,8 @@
 // `holdfast identity`: reads and changes the identities that the cluster replicates. Each subcommand is one request.
-import { isUtf8 } from 'node:buffer'
 import { buffer as readStream } from 'node:stream/consumers'
 import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
-import { checkAccessFile, parseAccessFile, scopedPermissions } from '../../access/access-file.ts'
+import { checkAccessFile, decodeAccessFile, parseAccessFile, scopedPermissions } from '../../access/access-file.ts'
 import { credentialName } from '../../access/access-keys.ts'
 import { withoutKeys } from '../../access/edits.ts'
 import type { PermissionFields } from '../../access/edits.ts'
@@ -170,9 +169,7 @@ async function exportPolicy(cluster: Cluster, flags: ConnectionFlags & { readonl
 async function applyPolicy(cluster: Cluster, path: string, flags: ApplyFlags): Promise<void> {
   const bytes = path === '-' ? await readStream(process.stdin) : readBytes(path)
   if (bytes === null) throw new Failure('usage', `${path} does not exist`)
-  // Decoding would replace invalid bytes, and so change the lock names in the permissions.
-  if (!isUtf8(bytes)) throw new Failure('usage', `invalid policy ${path}: it is not valid UTF-8`)
-  const { identities, issuers } = validate(`invalid policy ${path}`, () => parseAccessFile(bytes.toString()))
+  const { identities, issuers } = validate(`invalid policy ${path}`, () => parseAccessFile(decodeAccessFile(bytes)))
   const { revision, prune, dryRun } = flags
   const response = await post(cluster, '/v1/identities', { identities, issuers, revision, prune, dryRun }, isChange)
   report(cluster, response, changeLines(response, { isDryRun: dryRun === true }))

@@ -2,11 +2,16 @@
 // also finds the file behind a symbolic link, for every command that writes by renaming.
 import * as fs from 'node:fs'
 import { dirname, isAbsolute } from 'node:path'
+import { decodeUtf8, notUtf8 } from '../../base/utf8.ts'
 import { Failure } from './failures.ts'
 
 /** Returns null if the file does not exist. */
 export function readText(file: string): string | null {
-  return readBytes(file)?.toString() ?? null
+  const bytes = readBytes(file)
+  if (bytes === null) return null
+  const text = decodeUtf8(bytes)
+  if (text === null) throw new Failure('usage', `${file} ${notUtf8}`)
+  return text
 }
 
 /** Returns null if the file does not exist. */
