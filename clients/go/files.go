@@ -1,9 +1,7 @@
 package holdfast
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,7 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-	"unicode/utf16"
+	"unicode/utf8"
 )
 
 // secretPattern matches an access key, a JWT, or PEM as text or in base64.
@@ -36,7 +34,7 @@ func (s *source) open() error {
 	if secretPattern.MatchString(s.path) {
 		// A file may have a name that resembles a secret, as long as no error quotes it.
 		if _, err := os.Stat(s.path); err != nil || !s.isPathSecret {
-			return s.invalid("it must be the name of a file, not its content")
+			return fmt.Errorf("invalid %s: it must be the name of a file, not its content", s.option)
 		}
 	}
 	s.isPathSecret = s.isPathSecret || possibleSecretPattern.MatchString(s.path)
@@ -62,30 +60,22 @@ func (s *source) read() error {
 	} else if err != nil {
 		return fmt.Errorf("invalid %s: %w", s.option, err)
 	}
-	// Files that were joined have byte order marks in the middle.
-	s.text = strings.ReplaceAll(decodeText(data), "\ufeff", "")
+	if !utf8.Valid(data) {
+		return s.invalid("it is not valid UTF-8: save it as UTF-8 text, not as UTF-16, Latin-1 or a binary format")
+	}
+	s.text = strings.TrimPrefix(string(data), "\ufeff")
 	return nil
 }
 
-func (s *source) invalid(why string) error { return fmt.Errorf("invalid %s: %s", s.option, why) }
-
-// decodeText also reads UTF-16, which PowerShell writes.
-func decodeText(data []byte) string {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	default:
-		return string(data)
+// name is what errors call the file.
+func (s *source) name() string {
+	if s.isPathSecret {
+		return s.option
 	}
-	units := make([]uint16, len(data)/2)
-	for i := range units {
-		units[i] = order.Uint16(data[2*i:])
-	}
-	return string(utf16.Decode(units))
+	return s.option + " " + s.path
 }
+
+func (s *source) invalid(why string) error { return fmt.Errorf("invalid %s: %s", s.name(), why) }
 
 // A parser converts files to their value. On a reload there is a last good value,
 // which is better than one that looks half-written.

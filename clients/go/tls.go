@@ -52,10 +52,7 @@ func followCAs(config Config) (reloader[*x509.CertPool], error) {
 	if config.TLS != nil && config.TLS.RootCAs != nil {
 		return nil, errors.New("set either CAFile or TLS.RootCAs, not both")
 	}
-	parse := func(sources []source, isReload bool) (*x509.CertPool, error) {
-		return parseCAs(sources[0], isReload, config.Logger)
-	}
-	return followFiles(parse, config.Logger, source{option: caOption, path: config.CAFile})
+	return followFiles(parseCAs, config.Logger, source{option: caOption, path: config.CAFile})
 }
 
 // followClientCertificate returns nil if there is no file.

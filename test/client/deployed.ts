@@ -21,6 +21,7 @@ export const clientDependencies = [
   'base/key-material.js',
   'base/line-reader.js',
   'base/transient.js',
+  'base/utf8.js',
   'tls/certificate-errors.js',
 ]
 

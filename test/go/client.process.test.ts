@@ -35,7 +35,7 @@ t.test('the client passes the cells that wait for no lease, and a few connection
   const select = (plans: readonly Plan[]) =>
     plans.filter(({ event, row }) => events.includes(event) && row.mode === 'exclusive')
   const testbed = await startTestbed(t)
-  const subject = { name: 'Go', command: await buildAdapter(t), needsReadableCa: true }
+  const subject = { name: 'Go', command: await buildAdapter(t) }
   await runMatrix(t, testbed, { ...subject, select })
   await runConnectionCases(t, testbed, { ...subject, select: shortSelection })
 })

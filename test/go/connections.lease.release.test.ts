@@ -10,7 +10,7 @@ import { buildAdapter, run, withoutRaceDetector } from './go.ts'
 t.setTimeout(1_800_000)
 const timeout = 600_000
 
-const subject = { name: 'Go', command: await buildAdapter(t), needsReadableCa: true }
+const subject = { name: 'Go', command: await buildAdapter(t) }
 
 t.test('the client passes every case without busy work', { timeout }, async (t) =>
   runConnectionCases(t, await startTestbed(t), { ...subject, select: /^(?!.*work is busy)/ }),

@@ -4,6 +4,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { isKeyMaterial, mayBeKeyMaterial } from '../../base/key-material.ts'
 import { monotonicMs } from '../../base/real-timers.ts'
+import { decodeUtf8, notUtf8 } from '../../base/utf8.ts'
 import { invalid, isHoldfastError } from './errors.ts'
 import type { HoldfastError } from './errors.ts'
 import { readInBackground } from './file-reader.ts'
@@ -142,31 +143,31 @@ export class Reloading<Value> {
 
 async function read(source: Source): Promise<Source> {
   if (source.file === null) return source
-  try {
-    return { ...source, text: decode(await readInBackground(source.file)) }
-  } catch (error) {
+  const bytes = await readInBackground(source.file).catch((error: unknown) => {
     throw unreadable(source, error)
-  }
+  })
+  return withContent(source, bytes)
 }
 
 function readSync(source: Source): Source {
   if (source.file === null) return source
+  let bytes: Buffer
   try {
-    return { ...source, text: decode(readFileSync(source.file)) }
+    bytes = readFileSync(source.file)
   } catch (error) {
     throw unreadable(source, error)
   }
+  return withContent(source, bytes)
+}
+
+function withContent(source: Source, bytes: Buffer): Source {
+  const text = decodeUtf8(bytes)
+  if (text === null) throw invalidSource(source, notUtf8)
+  return { ...source, text }
 }
 
 /** Omits the error's own message, which quotes the path. */
 function unreadable(source: Source, error: unknown): HoldfastError {
   const code = error instanceof Error && 'code' in error ? String(error.code) : 'unknown error'
   return invalidSource(source, `cannot be read (${code})`)
-}
-
-/** PowerShell writes UTF-16, and files that were joined have byte order marks in the middle. */
-function decode(bytes: Buffer): string {
-  const mark = bytes.toString('hex', 0, 2)
-  if (mark === 'feff') bytes.subarray(0, bytes.length - (bytes.length % 2)).swap16()
-  return bytes.toString(mark === 'feff' || mark === 'fffe' ? 'utf16le' : 'utf8').replaceAll('\ufeff', '')
 }

@@ -7,7 +7,7 @@ import { parseEndpoint } from './endpoint-list.ts'
 import { invalid } from './errors.ts'
 import { checkHeadersOption, parseHeaderText } from './extra-headers.ts'
 import type { ExtraHeaders } from './extra-headers.ts'
-import { parseAuthorities, parseClientCertificate } from './pem.ts'
+import { parseCertificates, parseClientCertificate } from './pem.ts'
 import type { ClientCertificate } from './pem.ts'
 import { Reloader } from './reloader.ts'
 import type { Reloadable } from './reloader.ts'
@@ -75,7 +75,7 @@ export function hasKeyFile({ key, headersFile, headers }: CredentialSources): bo
 export class Credentials {
   readonly #endpoints: readonly string[]
   readonly #key: Reloading<string> | null
-  readonly #authorities: Reloading<string[]> | null
+  readonly #authorities: Reloading<string> | null
   readonly #clientCertificate: Reloading<ClientCertificate> | null
   readonly #fixedHeaders: ExtraHeaders
   readonly #headers: Reloading<ExtraHeaders> | null
@@ -93,7 +93,7 @@ export class Credentials {
     if (warning !== undefined) listener.warn(warning)
     this.#endpoints = endpoints
     this.#key = key && new Reloading(key, parseKey, listener)
-    this.#authorities = authorities && new Reloading(authorities, parseAuthorities, listener)
+    this.#authorities = authorities && new Reloading(authorities, parseCertificates, listener)
     this.#clientCertificate = clientCertificate && new Reloading(clientCertificate, parseClientCertificate, listener)
     this.#checkAuthorization('headers', headers)
     this.#fixedHeaders = headers

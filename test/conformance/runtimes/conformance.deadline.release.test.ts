@@ -22,7 +22,6 @@ const trustStores: Readonly<Record<string, TrustStore>> = {
 const sharedDifferences = [
   'names the missing opt-in after a TLS alert',
   'explains a TLS alert that asks for a certificate',
-  "trusts a CA with OpenSSL's trust settings",
 ]
 const differences: Readonly<Record<string, readonly string[]>> = {
   Bun: sharedDifferences,

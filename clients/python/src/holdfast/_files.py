@@ -3,7 +3,6 @@
 While a file is missing or invalid, the last good value stays in use, with one warning.
 """
 
-import codecs
 import os
 import re
 from collections.abc import Callable
@@ -54,9 +53,14 @@ class Source:
 
     @property
     def text(self) -> str:
-        # PowerShell writes UTF-16, and files that were joined have byte order marks in the middle.
-        is_utf16 = self.content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-        return self.content.decode("utf-16" if is_utf16 else "utf-8", errors="replace").replace("\ufeff", "")
+        """Raises ValueError unless the content is UTF-8."""
+        try:
+            return self.content.decode("utf-8-sig")
+        except UnicodeDecodeError:
+            # The original error holds the content.
+            raise ValueError(
+                f"{self} is not valid UTF-8: save it as UTF-8 text, not as UTF-16, Latin-1 or a binary format"
+            ) from None
 
     def __str__(self) -> str:
         return self.description

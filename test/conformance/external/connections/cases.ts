@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { until } from '../../../support/processes/process-cluster.ts'
 import { burstCases } from './burst-cases.ts'
 import type { Certificates } from './certificates.ts'
 import { nameCases } from './name-cases.ts'
@@ -18,6 +17,7 @@ export type TrustStore = (caFile: string) => Readonly<Record<string, string>>
 
 const fileNames: readonly FileName[] = ['KEY', 'CA', 'HEADERS', 'CLIENT_CERT', 'CLIENT_KEY']
 const variableOf = (name: FileName): RegExp => new RegExp(`HOLDFAST_${name}_FILE`)
+const byVariable = Object.fromEntries(fileNames.map((name) => [variableOf(name).source, name]))
 const firstHalf = (text: string): string => text.slice(0, text.length / 2)
 const withoutOneLine = (pem: string): string => pem.split('\n').toSpliced(2, 1).join('\n')
 const byName = (names: readonly string[]): Record<string, string> =>
@@ -79,38 +79,6 @@ function defaultTrust(stores: Readonly<Record<string, TrustStore>>): Cases {
   }
 }
 
-function toleratedUnreadableCa(stores: Readonly<Record<string, TrustStore>>): Cases {
-  return {
-    async 'connects once an unreadable CA has been replaced'(scene, { ca }) {
-      scene.write('CA', withoutOneLine(ca))
-      const replace = async (): Promise<void> => {
-        await until('the client has read the file', async () => variableOf('CA').test(scene.log))
-        scene.write('CA', ca)
-      }
-      await Promise.all([scene.keepsLock(), replace()])
-    },
-    ...each('does not fall back from an unreadable CA to', stores, (store) => async (scene, { ca }) => {
-      Object.assign(scene.variables, store(scene.save(ca)))
-      scene.write('CA', withoutOneLine(ca))
-      await rejectsGateway(scene, /HOLDFAST_CA_FILE/)
-      assert(scene.gateway.connections > 0, 'the client did not start')
-    }),
-    async 'starts with only an unreadable CA, and warns'(scene, { ca }) {
-      scene.write('CA', withoutOneLine(ca))
-      await scene.locksWithoutTls()
-      await scene.warnsOnce(variableOf('CA'), /no readable certificate/)
-    },
-  }
-}
-
-const rejectedUnreadableCa: Cases = {
-  async 'does not start with only an unreadable CA'(scene, { ca }) {
-    scene.write('CA', withoutOneLine(ca))
-    await scene.fails(variableOf('CA'), /no readable certificate/)
-    assert.equal(scene.gateway.connections, 0, 'the client started')
-  },
-}
-
 const trust: Cases = {
   async 'trusts a CA without a key usage'(scene, { plainCa, servers }) {
     scene.write('CA', plainCa)
@@ -127,14 +95,6 @@ const trust: Cases = {
     scene.gateway.present(servers.selfSigned)
     await scene.keepsLock()
   },
-  async "trusts a CA with OpenSSL's trust settings"(scene, { ca, openssl }) {
-    scene.write('CA', openssl('x509 -addtrust serverAuth -setalias ca', ca))
-    await scene.keepsLock()
-  },
-  async 'rejects a CA whose trust settings exclude servers'(scene, { ca, otherCa, openssl }) {
-    scene.write('CA', otherCa + openssl('x509 -addreject serverAuth', ca))
-    await rejectsGateway(scene, /HOLDFAST_CA_FILE|key usage/)
-  },
   async 'rejects an untrusted certificate'(scene, { servers }) {
     scene.gateway.present(servers.ofOtherCa)
     await rejectsGateway(scene, /HOLDFAST_CA_FILE/)
@@ -149,43 +109,52 @@ const trust: Cases = {
   },
 }
 
-const encodings: Readonly<Record<string, (text: string) => string | Buffer>> = {
-  'with a byte order mark and CRLF': (text) => `\ufeff${text.replaceAll('\n', '\r\n')}`,
-  'in UTF-16LE': (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'),
-  'in UTF-16BE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
-  'with indented lines, blank lines and trailing spaces': (text) => `\n${text}`.replaceAll('\n', ' \n\n\t  '),
-}
+const withMark = (text: string): string => `\ufeff${text}`
 
-const joins: Readonly<Record<string, (blocks: readonly string[]) => string | Buffer>> = {
-  'without final line breaks': (blocks) => blocks.map((block) => block.trim()).join(''),
-  'with their byte order marks': (blocks) => blocks.map((block) => `\ufeff${block}`).join(''),
-  'on one line': (blocks) => blocks.join('').replaceAll('\n', ' '),
-  'with comments in Latin-1': (blocks) => Buffer.from(blocks.map((block) => `# Société\n${block}`).join(''), 'latin1'),
+/** Each function appends a certificate to a well-formed one, in a way that some TLS libraries skip silently. */
+const flaws: Readonly<Record<string, (first: string, second: string, certificates: Certificates) => string>> = {
+  'is on the last line of the first': (first, second) => first.trim() + second,
+  'has its own byte order mark': (first, second) => first + withMark(second),
+  'is indented': (first, second) => first + second.replaceAll(/^/gm, '  '),
+  'is on one line': (first, second) => first + second.replaceAll('\n', ' '),
+  'lacks a line': (first, second) => first + withoutOneLine(second),
+  'lacks its beginning': (first, second) => first + second.slice(100),
+  'is cut off': (first, second) => first + firstHalf(second),
+  "has OpenSSL's trust settings": (first, second, { openssl }) => first + openssl('x509 -addreject serverAuth', second),
 }
 
 const files: Cases = {
-  ...each('reads all files', encodings, (encode) => async (scene, certificates) => {
+  async 'reads all files with a byte order mark and CRLF'(scene, certificates) {
     const contents = useAllFiles(scene, certificates, 1)
-    for (const name of fileNames) scene.write(name, encode(contents[name]))
+    for (const name of fileNames) scene.write(name, withMark(contents[name].replaceAll('\n', '\r\n')))
     await scene.keepsLock()
     assert.doesNotMatch(scene.log, /HOLDFAST_\w+_FILE/)
-  }),
-  ...each('reads PEM files that were joined', joins, (join) => async (scene, certificates) => {
-    const { ca, otherCa, intermediate, clients } = certificates
+  },
+  async 'reads PEM files with comments and other blocks'(scene, { ca, otherCa, intermediate, clients }) {
     const { certificate, key } = clients.ofIntermediate
-    scene.write('CA', join([otherCa, key, ca]))
-    scene.write('CLIENT_CERT', join([key, certificate, intermediate]))
+    const join = (...blocks: string[]): string =>
+      blocks
+        .map((block) => `\n# Société\n${block}`)
+        .join('')
+        .trim()
+    scene.write('CA', join(otherCa, key, ca))
+    scene.write('CLIENT_CERT', join(key, certificate, intermediate))
     scene.gateway.clientCertificate = certificate
     await scene.keepsLock()
-  }),
-  async 'warns of each CA that it cannot read, and trusts the others'(scene, { ca, otherCa }) {
-    scene.write('CA', withoutOneLine(otherCa) + otherCa.slice(1) + ca + firstHalf(otherCa))
-    await scene.keepsLock()
-    for (const number of [1, 2, 4]) await scene.warnsOnce(variableOf('CA'), new RegExp(`certificate ${number}`))
   },
+  ...each('rejects UTF-16 in', byVariable, (name) => async (scene, certificates) => {
+    const contents = useAllFiles(scene, certificates, 1)
+    scene.write(name, Buffer.from(withMark(contents[name]), 'utf16le'))
+    await scene.fails(variableOf(name), /not valid UTF-8/)
+  }),
+  ...each('rejects a CA file whose second certificate', flaws, (append) => async (scene, certificates) => {
+    scene.write('CA', append(certificates.ca, certificates.otherCa, certificates))
+    await scene.fails(variableOf('CA'), /\/ca\b/, /certificate 2/)
+    assert.equal(scene.gateway.connections, 0, 'the client started')
+  }),
   async 'rejects a CA file in DER'(scene, { ca }) {
     scene.write('CA', new X509Certificate(ca).raw)
-    await scene.fails(variableOf('CA'), /PEM/)
+    await scene.fails(variableOf('CA'), /binary format/)
   },
   async 'does not send a header that is commented out'(scene) {
     scene.write('HEADERS', `# The gateway\n#X-Token: ${secret}\n  # X-Old: ${secret}\nX-Token: ${secret} #2\n`)
@@ -208,15 +177,11 @@ const files: Cases = {
     scene.gateway.requiredHeaders['x-token'] = secret
     await scene.keepsLock()
   },
-  ...each(
-    'does not start without the file in',
-    Object.fromEntries(fileNames.map((name) => [variableOf(name).source, name])),
-    (name) => async (scene, certificates) => {
-      useAllFiles(scene, certificates, 1)
-      scene.remove(name)
-      await scene.fails(variableOf(name))
-    },
-  ),
+  ...each('does not start without the file in', byVariable, (name) => async (scene, certificates) => {
+    useAllFiles(scene, certificates, 1)
+    scene.remove(name)
+    await scene.fails(variableOf(name))
+  }),
 }
 
 type Damage = (scene: Scene, name: FileName, content: string) => void
@@ -310,6 +275,10 @@ const clientCertificates: Cases = {
     scene.useClientCertificate(clients.ofIntermediate)
     scene.write('CLIENT_CERT', clients.ofIntermediate.certificate + withoutOneLine(intermediate))
     await scene.fails(variableOf('CLIENT_CERT'), /certificate 2/)
+  },
+  async 'rejects an indented key'(scene, { clients }) {
+    scene.useClientCertificate({ ...clients.first, key: clients.first.key.replaceAll(/^/gm, '  ') })
+    await scene.fails(variableOf('CLIENT_KEY'), /indentation/)
   },
   async 'rejects a certificate without a key'(scene, { clients }) {
     scene.write('CLIENT_CERT', clients.first.certificate)
@@ -480,15 +449,10 @@ const gateways: Cases = {
 }
 
 /** The longest cases come first. */
-export function connectionCases(
-  stores: Readonly<Record<string, TrustStore>>,
-  { needsReadableCa = false, sharesClient = true } = {},
-): Cases {
-  const unreadableCa = needsReadableCa ? rejectedUnreadableCa : toleratedUnreadableCa(stores)
+export function connectionCases(stores: Readonly<Record<string, TrustStore>>, { sharesClient = true } = {}): Cases {
   return {
     ...reconnectionCases,
     ...rotation,
-    ...unreadableCa,
     ...defaultTrust(stores),
     ...trust,
     ...files,

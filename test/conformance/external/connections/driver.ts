@@ -13,7 +13,7 @@ const concurrency = 8
 
 /** The cases that CI runs. None of them waits for a timeout, or for more than one renewal. */
 export const shortSelection =
-  /rotation of all files|without final line breaks|UTF-16LE|commented out|warns of each CA|with only an unreadable CA|without the opt-in|grant under a changed name|node's 400 that crosses/
+  /rotation of all files|mark and CRLF|UTF-16 in HOLDFAST_KEY_FILE|commented out|last line of the first|certificate lacks a line|without the opt-in|grant under a changed name|node's 400 that crosses/
 
 export interface ConnectionSubject {
   readonly name: string
@@ -22,8 +22,6 @@ export interface ConnectionSubject {
   readonly select?: RegExp
   /** The runtime's sources of default trust, by name. The default is SSL_CERT_FILE. */
   readonly trustStores?: Readonly<Record<string, TrustStore>>
-  /** Whether the client fails to start if its CA file has no readable certificate, as every release of the Go client does. */
-  readonly needsReadableCa?: boolean
   /** Whether concurrent calls share a client. The default is true. */
   readonly sharesClient?: boolean
 }

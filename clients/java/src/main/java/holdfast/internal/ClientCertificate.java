@@ -37,7 +37,7 @@ final class ClientCertificate extends X509ExtendedKeyManager {
         List.of(certificateFile, keyFile),
         log,
         (texts, isReload) -> {
-          List<X509Certificate> chain = Certificates.parseChain(certificateFile, texts.get(0));
+          List<X509Certificate> chain = Certificates.parse(certificateFile, texts.get(0));
           PrivateKey key = PrivateKeys.parse(keyFile, texts.get(1));
           if (!PrivateKeys.matches(key, chain.get(0))) {
             throw keyFile.invalid(

@@ -4,14 +4,12 @@ import java.io.ByteArrayOutputStream;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
-import java.util.Base64;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * An element of DER. Java 17 has no API for OpenSSL's older key formats or its trust settings,
- * which need only this much.
+ * An element of DER. Java 17 has no API for OpenSSL's older key formats, which need only this much.
  */
 record Der(int tag, ByteBuffer content) {
   static final int OCTET_STRING = 0x04;
@@ -48,10 +46,6 @@ record Der(int tag, ByteBuffer content) {
     output.write(length);
     Stream.of(parts).forEach(output::writeBytes);
     return output.toByteArray();
-  }
-
-  static byte[] fromBase64(String body) {
-    return Base64.getDecoder().decode(body.replaceAll("\\s", ""));
   }
 
   List<Der> children() {

@@ -7,6 +7,7 @@ import java.security.PrivateKey;
 import java.security.Signature;
 import java.security.cert.X509Certificate;
 import java.security.spec.PKCS8EncodedKeySpec;
+import java.util.Base64;
 import java.util.HexFormat;
 import java.util.Map;
 import java.util.regex.Matcher;
@@ -16,7 +17,7 @@ import java.util.regex.Pattern;
 final class PrivateKeys {
   private static final Pattern BLOCK =
       Pattern.compile(
-          "-----BEGIN (?<type>RSA |EC |)PRIVATE KEY-----(?<body>[^-]*)-----END \\k<type>PRIVATE KEY-----");
+          "(?m)^-----BEGIN (?<type>RSA |EC |)PRIVATE KEY-----(?<body>[^-]*)-----END \\k<type>PRIVATE KEY-----");
   private static final Pattern ENCRYPTED =
       Pattern.compile("BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: *4,ENCRYPTED");
 
@@ -37,11 +38,12 @@ final class PrivateKeys {
     }
     Matcher block = BLOCK.matcher(text);
     if (!block.find()) {
-      throw file.invalid("it has no private key in PEM format");
+      throw file.invalid("it has no private key in PEM " + Certificates.BLOCK_RULE);
     }
     for (String algorithm : ALGORITHMS.keySet()) {
       try {
-        byte[] pkcs8 = toPkcs8(block.group("type").strip(), Der.fromBase64(block.group("body")));
+        byte[] der = Base64.getMimeDecoder().decode(block.group("body"));
+        byte[] pkcs8 = toPkcs8(block.group("type").strip(), der);
         return KeyFactory.getInstance(algorithm).generatePrivate(new PKCS8EncodedKeySpec(pkcs8));
       } catch (GeneralSecurityException | IllegalArgumentException e) {
         // Another algorithm may fit.

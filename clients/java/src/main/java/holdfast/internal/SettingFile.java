@@ -1,10 +1,7 @@
 package holdfast.internal;
 
-import static java.nio.charset.StandardCharsets.UTF_16;
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import java.io.IOException;
-import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
@@ -13,15 +10,16 @@ import java.nio.file.Path;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/**
- * A text file that a setting names. No message has its path, because the setting may be a secret by
- * mistake.
- */
+/** A text file that a setting names. */
 final class SettingFile {
   /** Matches an access key, a JWT, or PEM as text or in base64. */
   private static final Pattern SECRET =
       Pattern.compile("hf_\\w{40}|eyJ[\\w-]+\\.eyJ|-----BEGIN|LS0tLS1CRUdJT");
 
+  /**
+   * The setting, as messages name it. It includes the path only if the file exists, because a
+   * secret may have been given in its place.
+   */
   final String setting;
 
   private final Path path;
@@ -30,9 +28,11 @@ final class SettingFile {
   private final @Nullable String fixedText;
 
   SettingFile(String setting, Path path) {
-    this.setting = setting;
+    boolean exists = Files.exists(path);
+    boolean looksSecret = SECRET.matcher(path.toString()).find();
+    this.setting = exists && !looksSecret ? setting + " " + path : setting;
     this.path = path.toAbsolutePath();
-    if (SECRET.matcher(path.toString()).find() && !Files.exists(path)) {
+    if (looksSecret && !exists) {
       throw invalid("it must be the name of a file, not its content");
     }
     fixedText = Files.isRegularFile(path) ? null : load();
@@ -48,11 +48,10 @@ final class SettingFile {
 
   private String load() {
     try {
-      byte[] bytes = Files.readAllBytes(path);
-      char first = bytes.length < 2 ? 0 : ByteBuffer.wrap(bytes).getChar();
-      boolean isUtf16 = first == 0xFEFF || first == 0xFFFE;
-      // Files that were joined can have several byte order marks.
-      return new String(bytes, isUtf16 ? UTF_16 : UTF_8).replace("\uFEFF", "");
+      return Files.readString(path).replaceFirst("^\uFEFF", "");
+    } catch (CharacterCodingException e) {
+      throw invalid(
+          "it is not valid UTF-8: save it as UTF-8 text, not as UTF-16, Latin-1 or a binary format");
     } catch (NoSuchFileException e) {
       throw invalid("there is no such file");
     } catch (AccessDeniedException e) {
