@@ -26,11 +26,10 @@ t.test('a leader that shuts down transfers leadership, responds to its waiting c
   const requestId = 'alone-0123456789abc'
   const alone = call(lockUrl(leader.url, 'stop', 'acquire'), { body: { requestId, waitMs: 200_000 } })
   await queued(asked, 2)
+  const request = await call(`${asked.url}/v1/locks/stop/requests/w?session=${String(session)}`, { method: 'GET' })
 
   t.equal(await leader.stop(), 0)
-  const kept = await waiting
-  t.equal(kept.status, 202)
-  t.match(kept.body, { lock: 'stop', session, requestId: 'w', position: Number, queueLength: 2 })
+  t.match((await waiting).body, { code: 'outcome_unknown', requestId: 'w' })
   t.match((await alone).body, { code: 'outcome_unknown', requestId })
   t.match(leader.log, /"msg":"stopping"/)
   t.match(leader.log, /"msg":"stopped"/)
@@ -41,7 +40,7 @@ t.test('a leader that shuts down transfers leadership, responds to its waiting c
   t.not(next.id, leader.id)
   t.equal((await callCluster(lockUrl(next.url, 'stop', 'release'), { body: { token: held } })).status, 200)
   const granted = await again
-  t.equal(granted.body['sequence'], kept.body['sequence'])
+  t.equal(granted.body['sequence'], request.body['sequence'])
 })
 
 t.test('a second signal cuts a slow stop short, with its own exit code', async (t) => {

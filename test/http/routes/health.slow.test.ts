@@ -122,16 +122,14 @@ t.test('a node that serves is healthy and ready, and one that stops is healthy b
   await acquire(app, 'a')
   const session = await openSession(app)
   const pending = [
-    acquire(app, 'a', { session, waitMs: 60_000, requestId: 'w' }),
+    acquire(app, 'a', { session, waitMs: 60_000, pollMs: 50_000, requestId: 'w' }),
     acquire(app, 'a', { waitMs: 60_000, requestId: 'alone-0123456789' }),
   ] as const
   while (node.replica?.calls.queued !== 2) await new Promise((resolve) => setTimeout(resolve, 5))
   await new Promise<void>((resolve) => node.stop(resolve))
 
-  // A wait in a session keeps its queue position, which the response reports. The outcome of any other wait is unknown.
   const [withSession, alone] = await Promise.all(pending)
-  t.equal(withSession.status, 202)
-  t.match(withSession.body, { lock: 'a', session, requestId: 'w', position: 1 })
+  isProblem(t, withSession, 'outcome_unknown', { requestId: 'w' })
   isProblem(t, alone, 'outcome_unknown', { requestId: 'alone-0123456789' })
 
   t.equal((await get(app, '/healthz')).status, 200)

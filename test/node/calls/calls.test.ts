@@ -362,7 +362,7 @@ t.test('when the node stops, calls that were never sent are answered noLeader, a
   harness.send()
   harness.queue()
   harness.begin(release)
-  harness.calls.stop(() => ({ kind: 'unknown' }))
+  harness.calls.stop()
   t.same(harness.responses.sort(), ['no_leader', 'unknown'])
   t.same(harness.withdrawn, [attempt])
   t.same([harness.calls.open, harness.calls.queued], [0, 0])

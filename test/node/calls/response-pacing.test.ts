@@ -92,7 +92,7 @@ t.test(
 
 t.test('a stopping node first delivers all outcomes that it knows', async (t) => {
   const { calls, withdrawn, answered } = grantAtOnce(2500)
-  calls.stop(() => ({ kind: 'unknown' }))
+  calls.stop()
   t.same([answered(), withdrawn.length, calls.open], [2500, 0, 0])
 })
 

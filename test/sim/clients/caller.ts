@@ -162,17 +162,15 @@ export class Caller {
       })
     })
     if (response.kind === 'broken' && random.chance(0.5)) home.node = random.pick(nodes)
-    // A node that shuts down tells its waiters to continue elsewhere, without a log entry.
-    if (response.kind === 'waiting' && response.atStop === true) return response
     if (response.kind === 'notDone') checkNotExecuted()
     const tag = tagOf(request)
     if (tag !== null) checks.responses.responded(tag, response)
     if (tag !== null && response.kind === 'notDone') checks.forwarding.checkNotDone(tag)
     if (!('index' in response)) return response
-    const { index, atStop } = response
+    const { index } = response
     if (!('command' in operations[request.operation]))
       assert(index >= after, () => `S6: a read saw entry ${index}, but ${after} was answered before`)
-    else if (atStop !== true)
+    else
       assert(index > after, () => `S6: answered with entry ${index}, although ${after} was answered before it was sent`)
     shared.ackedIndex = Math.max(shared.ackedIndex, index)
     return response

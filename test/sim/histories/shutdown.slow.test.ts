@@ -3,7 +3,7 @@ import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { outcomeOf, Script, someLock } from '../world/script.ts'
 
-t.test('a graceful shutdown responds 202 to waiters with a session, and unknown outcome to all others', async (t) => {
+t.test('S8 a stopping node reports no queue position, because it withdraws the attempts of its waiters', async (t) => {
   const script = new Script().bootstrap()
   const node = script.follower
   const { token } = script.hold(script.leader, { ttlMs: 600_000 })
@@ -14,29 +14,32 @@ t.test('a graceful shutdown responds 202 to waiters with a session, and unknown 
   node.stop()
   script.until(() => !node.isUp, 'it ends', 3000)
   script.advance(100)
-  t.equal(outcomeOf(withSession), 'stillWaiting')
+  t.equal(outcomeOf(withSession), 'unknown')
   t.equal(outcomeOf(without), 'unknown')
   t.equal(script.holder(), token)
 })
 
-t.test('H13 a client that got 202 from a stopping node and never retries does not keep the lock', async (t) => {
-  const script = new Script().bootstrap()
-  const node = script.follower
-  const { token } = script.hold(script.leader, { ttlMs: 600_000 })
-  const { session } = script.openSession(script.leader, 600_000)
-  const call = script.acquire(node, { requestId: script.requestId(), session })
-  script.advance(100)
-  node.stop()
-  script.until(() => call.reply !== null, 'it is answered')
-  t.equal(outcomeOf(call), 'stillWaiting')
-  script.until(() => !node.isUp, 'it ends', 3000)
-  // The client never retries the request.
-  script.release(script.leader, { lock: someLock, token })
-  script.advance(200)
-  t.not(script.holder(), null, 'the place was kept, so it is its turn')
-  script.until(() => script.holder() === null, 'unclaimed for 30 s', 35_000)
-  t.equal(script.world.lockChecks.lifetimes.sessions.get(session)?.ended, null)
-})
+t.test(
+  'H13 a session whose call was ended by a stopping node, and is never retried, does not keep the lock',
+  async (t) => {
+    const script = new Script().bootstrap()
+    const node = script.follower
+    const { token } = script.hold(script.leader, { ttlMs: 600_000 })
+    const { session } = script.openSession(script.leader, 600_000)
+    const call = script.acquire(node, { requestId: script.requestId(), session })
+    script.advance(100)
+    node.stop()
+    script.until(() => call.reply !== null, 'it is answered')
+    t.equal(outcomeOf(call), 'unknown')
+    script.until(() => !node.isUp, 'it ends', 3000)
+    // The client never retries the request.
+    script.release(script.leader, { lock: someLock, token })
+    script.advance(200)
+    t.not(script.holder(), null, 'the place was kept, so it is its turn')
+    script.until(() => script.holder() === null, 'unclaimed for 30 s', 35_000)
+    t.equal(script.world.lockChecks.lifetimes.sessions.get(session)?.ended, null)
+  },
+)
 
 t.test('a stopping leader transfers leadership first, so the cluster is only briefly without a leader', async (t) => {
   const script = new Script().bootstrap()

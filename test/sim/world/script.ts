@@ -199,8 +199,7 @@ export class Script {
   #checkResponse(tag: string, reply: Reply): void {
     const { responses: answers } = this.world.lockChecks
     if (reply.kind === 'notDone') answers.definitelyNotDone(tag, reply.code)
-    if (reply.kind !== 'outcome') return
-    if (reply.atStop !== true || reply.result.kind !== 'stillWaiting') answers.answered(tag, reply.result)
+    if (reply.kind === 'outcome') answers.answered(tag, reply.result)
   }
 
   /** S3, S5: an acknowledged release has happened, and a grant or session lasts for its guaranteed time. */
