@@ -31,7 +31,7 @@ const (
 // The context limits only the wait. Once Acquire has returned, its end does not
 // affect the lock.
 func (c *Client) Acquire(ctx context.Context, name string, opts ...Option) (*Lock, error) {
-	o := options{recipe: recipeLock}
+	o := options{recipe: recipeLock, isByHand: true}
 	if err := o.apply(opts); err != nil {
 		return nil, err
 	}
@@ -39,7 +39,6 @@ func (c *Client) Acquire(ctx context.Context, name string, opts ...Option) (*Loc
 	if err != nil {
 		return nil, err
 	}
-	grant.isByHand = true
 	return c.hold(context.WithoutCancel(ctx), grant, nil), nil
 }
 
@@ -71,6 +70,25 @@ func checkName(name string) error {
 
 func lockPath(name string) string { return "/v1/locks/" + url.PathEscape(name) }
 
+// A scope is a client or a session. Its end stops the waits and the work in it, and its
+// Close waits for what is pending.
+type scope interface {
+	// limit returns a context that also ends with the scope. The caller must cancel it.
+	limit(parent context.Context) (context.Context, context.CancelCauseFunc)
+	// addPending counts an acquire, unless the scope has ended.
+	addPending() error
+	// replacePending counts the grants of an acquire instead of the acquire.
+	replacePending(grants []*grant)
+}
+
+// scopeOf returns the session, or the client if that is nil.
+func (c *Client) scopeOf(session *Session) scope {
+	if session != nil {
+		return session
+	}
+	return c
+}
+
 // An acquisition makes requests for a lock until one yields a usable grant.
 type acquisition struct {
 	options
@@ -79,22 +97,23 @@ type acquisition struct {
 	waitUntil time.Time // with maxWait
 	// mayExist says whether the current request may be queued, granted or in flight.
 	mayExist bool
+	reported QueuePosition // the last that onQueued has received
 }
 
 // run returns a grant for each lock. Close waits for the release of each.
 func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 	c := a.client
-	if err := c.addPending(); err != nil {
+	scope := c.scopeOf(a.session)
+	if err := scope.addPending(); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if grants == nil {
 			a.withdraw()
 		}
-		c.pending.Add(len(grants))
-		c.pending.Done()
+		scope.replacePending(grants)
 	}()
-	ctx, cancel := c.open.limit(ctx)
+	ctx, cancel := scope.limit(ctx)
 	defer cancel(nil)
 	if a.maxWait != nil {
 		a.waitUntil = c.now().Add(*a.maxWait)
@@ -108,9 +127,15 @@ func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 		c.lag.probe() // An outdated lag could end the lock at once.
 		a.body.RequestID = rand.Text()
 		grants, err := a.request(ctx)
+		rejection := asAPIError(err)
+		if a.session != nil && ctx.Err() == nil && rejection.endsSession() {
+			a.session.lease.loseUnlessFinished(rejection.endedBy, rejection.Detail)
+		}
+		if err != nil && a.session.loss() != nil {
+			return nil, a.session.loss()
+		}
 		// A grant can end before the work starts, if its response is lost or late.
-		code := asAPIError(err).Code
-		hasEnded := code == "already_released" || code == "token_stale" ||
+		hasEnded := rejection.Code == "already_released" || rejection.Code == "token_stale" ||
 			errors.Is(err, errLateGrant) || errors.Is(err, errClusterReplaced)
 		if !hasEnded || ctx.Err() != nil {
 			return grants, err
@@ -126,6 +151,10 @@ var errLateGrant = errors.New("holdfast: the grant arrived too late to be used")
 
 // request makes one request, and prepares its grants for the work.
 func (a *acquisition) request(ctx context.Context) (grants []*grant, err error) {
+	var noticeBefore *lossNotice
+	if a.session != nil {
+		noticeBefore = a.session.taken.latest.Load()
+	}
 	resp, err := a.poll(ctx)
 	if err != nil {
 		return nil, err
@@ -136,18 +165,27 @@ func (a *acquisition) request(ctx context.Context) (grants []*grant, err error) 
 	}
 	for _, lock := range locks {
 		g := newGrant(lock, a.options, resp)
+		g.noticeBefore = noticeBefore
 		if err := a.prepare(ctx, g, resp.MustConfirm); err != nil {
 			return nil, err
 		}
 		grants = append(grants, g)
 	}
-	if slices.ContainsFunc(grants, func(g *grant) bool { return g.lease.remaining(a.client.now()) <= 0 }) {
+	if slices.ContainsFunc(grants, a.isLate) {
 		return nil, errLateGrant
 	}
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}
 	return grants, nil
+}
+
+// isLate reports whether a grant has ended before its work could start.
+func (a *acquisition) isLate(g *grant) bool {
+	if s := a.session; s != nil && (s.loss() != nil || s.taken.find(g) != nil) {
+		return true
+	}
+	return g.hasDeadline() && g.lease.remaining(a.client.now()) <= 0
 }
 
 // prepare confirms the grant of a run, and renews a grant that has arrived late.
@@ -158,6 +196,13 @@ func (a *acquisition) prepare(ctx context.Context, g *grant, mustConfirm bool) e
 			return err
 		}
 	}
+	if g.session != nil {
+		return nil
+	}
+	return c.renewIfDue(ctx, g)
+}
+
+func (c *Client) renewIfDue(ctx context.Context, g *grant) error {
 	if c.now().Before(g.lease.renewAt) {
 		return nil
 	}
@@ -176,14 +221,19 @@ func (a *acquisition) poll(ctx context.Context) (*response, error) {
 	if a.recipe == recipeMulti {
 		path, nameInPath = "/v1/locks", ""
 	}
+	cluster := "" // A request without a session may follow the client to a new cluster.
+	if a.session != nil {
+		cluster = a.session.lease.grant.cluster
+	}
 	matches := func(r *response) bool {
 		return r.RequestID == body.RequestID && (r.isQueued || len(r.Locks) == len(body.Locks))
 	}
-	for pollMax := firstPoll; ; pollMax = longPoll {
+	for pollMax := a.firstPoll(); ; pollMax = longPoll {
 		acquire := &call{
 			method:   http.MethodPost,
 			path:     path + "/acquire",
 			name:     nameInPath,
+			cluster:  cluster,
 			priority: ordinary,
 			body:     func(isProbe bool) (any, time.Duration) { return a.attemptBody(body, pollMax, isProbe) },
 			matches:  matches,
@@ -193,13 +243,32 @@ func (a *acquisition) poll(ctx context.Context) (*response, error) {
 		if err != nil || !resp.isQueued {
 			return resp, err
 		}
+		a.reportPosition(QueuePosition{resp.Sequence, resp.Position})
 		// Cluster time stops during an outage, so the cluster may consider the wait far from over.
 		if a.maxWait != nil && c.now().Sub(a.waitUntil) > time.Second {
 			return nil, ErrHeld
 		}
 		// A node that is shutting down ends a poll at once.
-		sleep(ctx, 100*time.Millisecond-c.now().Sub(resp.sentAt))
+		sleep(ctx, min(pollMax, 100*time.Millisecond)-c.now().Sub(resp.sentAt))
 	}
+}
+
+// firstPoll is 0 for a caller that asks for its position, which costs a waiter one more request.
+func (a *acquisition) firstPoll() time.Duration {
+	if a.onQueued != nil {
+		return 0
+	}
+	return firstPoll
+}
+
+func (a *acquisition) reportPosition(position QueuePosition) {
+	if a.onQueued == nil || position == a.reported {
+		return
+	}
+	a.reported = position
+	// The callback counts as work, so that a Close in it does not wait for this acquire.
+	defer a.client.work.addIn(a.session)()
+	a.onQueued(position)
 }
 
 // attemptBody returns the body of an attempt, and how long a node may hold it.
@@ -216,9 +285,10 @@ func (a *acquisition) attemptBody(body acquireBody, pollMax time.Duration, isPro
 	poll := min(pollMax, wait+250*time.Millisecond)
 	if isProbe {
 		// Otherwise a second silent node would go unnoticed for another long poll.
-		poll = 100 * time.Millisecond
+		poll = min(pollMax, 100*time.Millisecond)
 	}
-	body.Wait, body.Poll = toMillis(wait), toMillis(poll)
+	pollMillis := toMillis(poll)
+	body.Wait, body.Poll = toMillis(wait), &pollMillis
 	return body, poll
 }
 
@@ -237,6 +307,11 @@ func (a *acquisition) withdraw() <-chan struct{} {
 		path:     lockPath(a.name) + "/requests/" + a.body.RequestID,
 		matches:  func(r *response) bool { return r.State != "" },
 		priority: withdrawing,
+	}
+	if s := a.session; s != nil {
+		withdrawal.path += "?session=" + queryEscape(s.ID())
+		withdrawal.cluster = s.lease.grant.cluster
+		return s.cleanUp(withdrawal)
 	}
 	c.cleanups.Go(func() {
 		defer close(done)

@@ -22,6 +22,7 @@ type Client struct {
 	now       clock
 	held      atomic.Int64 // the number of locks and sessions
 	locks     sync.Map     // has each *Lock as a key
+	sessions  sync.Map     // has each *Session that is being renewed as a key
 	groups    sync.Map     // has the group of each *partitioner
 	schedules scheduleRegistry
 	work      runningWork
@@ -40,7 +41,7 @@ type Client struct {
 
 	mu      sync.Mutex     // orders additions to drains and pending before the waits of Close
 	drains  sync.WaitGroup // schedules, until their drain has ended
-	pending sync.WaitGroup // acquires and locks
+	pending sync.WaitGroup // acquires, sessions, and locks outside sessions
 	// cleanups are withdrawals and releases that no caller waits for. Only something
 	// that is pending may add one.
 	cleanups     sync.WaitGroup

@@ -28,11 +28,16 @@ func (p phase) end() { p.cancel(ErrClosed) }
 
 // limit returns a context that also ends with the phase. The caller must cancel it.
 func (p phase) limit(parent context.Context) (context.Context, context.CancelCauseFunc) {
+	return limit(parent, p.Context)
+}
+
+// limit returns a context that also ends with bound, and then has its cause.
+func limit(parent, bound context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
-	if p.Err() != nil {
-		cancel(ErrClosed)
+	if bound.Err() != nil {
+		cancel(context.Cause(bound))
 	}
-	stop := context.AfterFunc(p.Context, func() { cancel(ErrClosed) })
+	stop := context.AfterFunc(bound, func() { cancel(context.Cause(bound)) })
 	return ctx, func(cause error) {
 		cancel(cause) // This comes first, because stop needs a mutex that all locks share.
 		stop()
@@ -51,6 +56,9 @@ func (p phase) limit(parent context.Context) (context.Context, context.CancelCau
 //     from [Client.Acquire], which only its holder can release. It leaves the remaining
 //     locks to expire, and returns an error. Calls that the client is still retrying
 //     in the background get at most a third of that time.
+//
+// A [Session] is closed once its last lock is released. If a lock from [Session.Acquire]
+// remains, the whole session is left to expire. Call [Session.Close] first to release it.
 //
 // In the goroutine of the client's own [Work], Close returns at once, and these steps
 // continue in the background. Any other goroutine that the work waits for must write
@@ -97,7 +105,7 @@ func (c *Client) CloseWithin(limit time.Duration) error {
 // shutDown takes the steps of Close after the first.
 func (c *Client) shutDown() {
 	defer close(c.closed)
-	notice := time.AfterFunc(slowClose, c.warnOfSlowWork)
+	notice := time.AfterFunc(slowClose, func() { c.warnOfSlowWork(c.work.locks()) })
 	defer notice.Stop()
 
 	c.drains.Wait()
@@ -153,8 +161,8 @@ func (c *Client) awaitHolders(idle <-chan struct{}) (deadline time.Time, isIdle 
 	}
 }
 
-func (c *Client) warnOfSlowWork() {
-	if locks := c.work.locks(); len(locks) > 0 {
+func (c *Client) warnOfSlowWork(locks []*Lock) {
+	if len(locks) > 0 {
 		c.log.Warn(fmt.Sprintf("holdfast: Close has waited 15 s for the work under %s, and keeps renewing until that work returns. "+
 			"Make the work stop when its context ends, or call CloseWithin", listLocks(locks)))
 	}
@@ -172,6 +180,13 @@ func (c *Client) reportUnreleased() error {
 	for key := range c.locks.Range {
 		if lock := key.(*Lock); lock.grant.isByHand && lock.renewing.Err() == nil {
 			byHand = append(byHand, lock)
+		}
+	}
+	for key := range c.sessions.Range {
+		for lock := range key.(*Session).allLocks() {
+			if lock.grant.isByHand {
+				byHand = append(byHand, lock)
+			}
 		}
 	}
 	if len(byHand) > 0 {
@@ -219,6 +234,15 @@ func (c *Client) addPending() error {
 	}
 	c.pending.Add(1)
 	return nil
+}
+
+func (c *Client) replacePending(grants []*grant) {
+	c.pending.Add(len(grants))
+	c.pending.Done()
+}
+
+func (c *Client) limit(parent context.Context) (context.Context, context.CancelCauseFunc) {
+	return c.open.limit(parent)
 }
 
 // addDrain makes Close wait for a call of c.drains.Done before it stops all other work.

@@ -7,6 +7,9 @@
 // If it cannot, it cancels the work's context before the cluster grants the lock
 // to another holder, and [context.Cause] then matches [ErrLost].
 //
+// A process that holds many locks, or whose locks must end together, takes them
+// in a [Session]. [Client.Inspect] and [Client.List] show who holds and who waits.
+//
 // A process can be paused between checking its context and writing, so only
 // the protected resource can reject the write of a former holder. Send
 // [Lock.Token] with every write, and with every read on which a write depends.

@@ -11,9 +11,12 @@ var (
 	ErrHeld = errors.New("holdfast: the lock is held")
 	// ErrLost means that the lock is lost, or may be. [LostError] has the details.
 	ErrLost = errors.New("holdfast: the lock is lost")
+	// ErrSessionLost means that a [Session] is lost with all its locks, and accepts no
+	// further calls. Such an error also matches [ErrLost]. Open a new session to continue.
+	ErrSessionLost = errors.New("holdfast: the session is lost")
 	// ErrReleased is the cause of a lock's context after [Lock.Release].
 	ErrReleased = errors.New("holdfast: the lock is released")
-	// ErrClosed means that [Client.Close] was called.
+	// ErrClosed means that [Client.Close] or [Session.Close] was called.
 	ErrClosed = errors.New("holdfast: the client is closed")
 	// ErrUnavailable means that no node completed a call within
 	// [Config.Timeout], or that a gateway changed the name in it. The call may
@@ -27,10 +30,13 @@ var (
 	ErrAttemptsExhausted = errors.New("holdfast: the run has no attempts left")
 )
 
-// A LostError reports that a lock no longer protects its work. It matches [ErrLost].
+// A LostError reports that a lock no longer protects its work, or that a session is lost.
+// It matches [ErrLost].
 type LostError struct {
-	// Lock is the name of the lock.
+	// Lock is the name of the lock. It is empty if the error is about a session itself.
 	Lock string
+	// Session is the ID of the session that is lost. It is empty if only the lock is.
+	Session string
 	// EndedBy says how the grant ended, such as "revoked", "broken" or
 	// "max_hold". It is empty if the client could not find out.
 	EndedBy string
@@ -39,11 +45,19 @@ type LostError struct {
 }
 
 func (e *LostError) Error() string {
-	return fmt.Sprintf("holdfast: lock %q is lost: %s", e.Lock, e.Detail)
+	switch {
+	case e.Session == "":
+		return fmt.Sprintf("holdfast: lock %q is lost: %s", e.Lock, e.Detail)
+	case e.Lock == "":
+		return fmt.Sprintf("holdfast: session %s is lost: %s", e.Session, e.Detail)
+	}
+	return fmt.Sprintf("holdfast: lock %q is lost with session %s: %s", e.Lock, e.Session, e.Detail)
 }
 
-// Is reports whether target is [ErrLost].
-func (e *LostError) Is(target error) bool { return target == ErrLost }
+// Is reports whether target is [ErrLost], or [ErrSessionLost] for the loss of a session.
+func (e *LostError) Is(target error) bool {
+	return target == ErrLost || target == ErrSessionLost && e.Session != ""
+}
 
 // An APIError is an error response of a node.
 type APIError struct {
@@ -70,6 +84,10 @@ func (e *APIError) Is(target error) bool {
 		return target == ErrAttemptsExhausted
 	}
 	return false
+}
+
+func (e *APIError) endsSession() bool {
+	return e.Code == "session_ended" || e.Code == "session_unknown"
 }
 
 // asAPIError returns the [APIError] in err, or else an empty one.

@@ -55,6 +55,38 @@ func ExampleClient_TryAcquire() {
 	}
 }
 
+func ExampleSession() {
+	session, err := client.NewSession(ctx, holdfast.TTL(10*time.Second))
+	if err != nil {
+		log.Print(err)
+		return
+	}
+	defer session.Close() // releases all its locks
+
+	if _, err := session.Acquire(ctx, "members/10.0.0.7", holdfast.Metadata(map[string]int{"port": 8080})); err != nil {
+		log.Print(err)
+		return
+	}
+	err = session.WithLock(ctx, "report", func(ctx context.Context, lock *holdfast.Lock) error {
+		return write(ctx, lock.Token())
+	})
+	if errors.Is(err, holdfast.ErrSessionLost) {
+		log.Print("all locks of the session are lost, so the process must register again")
+	}
+}
+
+func ExampleClient_List() {
+	for lock, err := range client.List(ctx, "members/") {
+		if err != nil {
+			log.Print(err)
+			return
+		}
+		for _, holder := range lock.Holders {
+			fmt.Printf("%s: %s\n", lock.Name, holder.Metadata)
+		}
+	}
+}
+
 func ExampleClient_Once() {
 	month := time.Now().UTC().Format("2006-01")
 	ran, err := client.Once(ctx, "invoices", month, func(ctx context.Context, lock *holdfast.Lock) error {

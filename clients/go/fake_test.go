@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -58,6 +59,8 @@ type object = map[string]any
 type fakeRequest struct {
 	node, action, key string
 	host, apiVersion  string
+	method            string
+	url               *url.URL
 	header            http.Header
 	conn              *nodeAddr
 	body              []byte
@@ -154,7 +157,7 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.apiVersion, r.header, r.conn = req.Header.Get("Holdfast-Api"), req.Header, conn
 	body, _ := io.ReadAll(req.Body)
 	_ = json.Unmarshal(body, &r)
-	r.body = body
+	r.body, r.method, r.url = body, req.Method, req.URL
 	if req.Method == http.MethodDelete {
 		r.action, r.RequestID = "withdraw", r.action
 	}

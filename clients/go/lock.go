@@ -17,7 +17,8 @@ type Lock struct {
 	// One goroutine makes all calls about the lock: it renews, and then
 	// releases. It does not decide whether the lease has run out. Every reader
 	// compares the deadline with the clock, so a stuck or starved goroutine can
-	// lose the lock but cannot hide the loss.
+	// lose the lock but cannot hide the loss. A lock in a session has no goroutine:
+	// it follows the session's lease, and the goroutine that finishes it releases it.
 
 	// A check takes no mutex, and any goroutine can complete it. In a starved process,
 	// a goroutine that is preempted would hold a mutex for seconds.
@@ -34,10 +35,12 @@ type Lock struct {
 	stopWork     context.CancelCauseFunc
 	renewing     context.Context // ends when the lock is lost, or its work has ended
 	stopRenewals context.CancelFunc
-	onLoss       func(error)   // may be nil, and may be called more than once
-	finished     chan struct{} // closed when the work has ended
-	settled      chan struct{} // closed when releaseErr is set
+	onLoss       func(error)     // may be nil, and may be called more than once
+	onRenewal    func(*response) // may be nil
+	finished     chan struct{}   // closed when the work has ended
+	settled      chan struct{}   // closed when releaseErr is set
 	releaseErr   error
+	addedAt      time.Time    // to its session
 	revision     atomic.Int64 // of the last Proclaim
 
 	mu      sync.Mutex
@@ -62,13 +65,33 @@ type lockState struct {
 	isFinished bool // whether the work has ended
 }
 
-// hold starts to renew a grant. The lock's context is a child of parent.
+// hold keeps a grant until it is released or lost. The lock's context is a child of parent.
 func (c *Client) hold(parent context.Context, g *grant, onLoss func(error)) *Lock {
+	l := c.newLock(parent, g, onLoss)
+	if g.session != nil {
+		g.session.add(l)
+	} else {
+		l.startRenewing()
+	}
+	return l
+}
+
+func (c *Client) newLock(parent context.Context, g *grant, onLoss func(error)) *Lock {
 	l := &Lock{client: c, grant: g, onLoss: onLoss, finished: make(chan struct{}), settled: make(chan struct{})}
-	l.ctx, l.stopWork = c.open.limit(parent)
+	if g.session != nil {
+		l.ctx, l.stopWork = context.WithCancelCause(parent) // The session checks its locks when it ends.
+	} else {
+		l.ctx, l.stopWork = c.open.limit(parent)
+	}
 	l.renewing, l.stopRenewals = context.WithCancel(c.running)
-	c.held.Add(1)
 	l.state.Store(new(lockState))
+	return l
+}
+
+// startRenewing starts the lock's goroutine.
+func (l *Lock) startRenewing() {
+	c := l.client
+	c.held.Add(1)
 	l.startWatching()
 	go func() {
 		defer c.pending.Done()
@@ -77,7 +100,6 @@ func (c *Client) hold(parent context.Context, g *grant, onLoss func(error)) *Loc
 		l.stopWatching()
 		l.settle()
 	}()
-	return l
 }
 
 // Name returns the name of the lock.
@@ -90,6 +112,11 @@ func (l *Lock) Token() int64 { return l.grant.token }
 // ReadingToken returns the token for a guarded read. It is the same for all
 // concurrent holders of a [Shared] lock, and otherwise equals [Lock.Token].
 func (l *Lock) ReadingToken() int64 { return l.grant.readingToken }
+
+// Sequence returns the sequence number of the request, which the cluster assigned when it
+// arrived. A lock serves its waiters in that order. It is 0 for a partition. Use
+// [Lock.Token] for fencing, because a multi-lock can be overtaken by a later request.
+func (l *Lock) Sequence() int64 { return l.grant.sequence }
 
 // Run returns the name of the run of [Client.Once], which suits an idempotency
 // key. It returns "" for other locks.
@@ -153,7 +180,7 @@ func (l *Lock) Release() error {
 	// The cause cannot tell, because the release of an enclosing lock has the same one.
 	if l.ctx.Err() == nil {
 		l.releasedBy = releasedByOther
-		if l.stub != nil || slices.Contains(l.client.work.locksOfCaller(), l) {
+		if l.stub != nil || l.client.work.includesCallerUnder(l) {
 			l.releasedBy = releasedByWork
 		}
 	}
@@ -180,16 +207,20 @@ func (c leaseContext) Err() error {
 
 // check stops the work if it must not continue.
 func (l *Lock) check() {
-	c := l.client
+	c, session := l.client, l.grant.session
 	switch state := l.state.Load(); {
 	case state.loss != nil:
 		l.announce(state.loss) // The goroutine that found the loss may have been preempted.
 	case state.isFinished || l.stub != nil:
+	case session.loss() != nil:
+		l.loseWithSession(session.loss())
 	case c.transport.router.hasReplaced(l.grant.cluster):
 		l.loseUnlessFinished("", errClusterReplaced.Error())
-	case l.remaining(c.now(), c.lag.current()) > 0:
+	case !l.grant.hasDeadline() || l.remaining(c.now(), c.lag.current()) > 0:
 		if c.open.Err() != nil {
 			l.stopWork(ErrClosed)
+		} else if session != nil && session.lease.ctx.Err() != nil {
+			l.stopWork(context.Cause(session.lease.ctx))
 		}
 	case l.lease.Load().endsAtHoldLimit():
 		l.loseUnlessFinished("max_hold", "it reached its maximum hold time")
@@ -207,7 +238,7 @@ func (l *Lock) currentLoss() *LostError {
 
 // lose records a loss, and returns the first one.
 func (l *Lock) lose(endedBy, detail string) *LostError {
-	loss := &LostError{Lock: l.grant.name, EndedBy: endedBy, Detail: detail}
+	loss := l.grant.lostError(endedBy, detail)
 	loss = l.update(func(s *lockState) { s.loss = cmp.Or(s.loss, loss) }).loss
 	l.announce(loss)
 	return loss
@@ -215,9 +246,19 @@ func (l *Lock) lose(endedBy, detail string) *LostError {
 
 // loseUnlessFinished records a loss that matters only to work that still runs.
 func (l *Lock) loseUnlessFinished(endedBy, detail string) {
+	l.recordUnlessFinished(l.grant.lostError(endedBy, detail))
+}
+
+func (l *Lock) loseWithSession(cause *LostError) {
+	loss := *cause
+	loss.Lock = l.grant.name
+	l.recordUnlessFinished(&loss)
+}
+
+func (l *Lock) recordUnlessFinished(loss *LostError) {
 	state := l.update(func(s *lockState) {
 		if s.loss == nil && !s.isFinished {
-			s.loss = &LostError{Lock: l.grant.name, EndedBy: endedBy, Detail: detail}
+			s.loss = loss
 		}
 	})
 	if state.loss != nil {
@@ -273,6 +314,10 @@ func (l *Lock) finish(workErr error) error {
 		}
 		return nil
 	}
+	if s := l.grant.session; s != nil && isFirst {
+		s.remove(l)
+		return l.releaseErr
+	}
 	<-l.settled
 
 	// Leases do not run during an outage, so a grant that the client has given up may
@@ -319,7 +364,7 @@ func (l *Lock) keepAlive(ctx context.Context) {
 		} else if ctx.Err() == nil {
 			// The lease is still valid, and a denied key may be replaced in its file.
 			if failures == 0 {
-				c.log.Warn("holdfast: cannot renew a lock", "lock", l.grant.name, "error", err)
+				c.log.Warn("holdfast: cannot renew a "+l.grant.kind(), l.grant.kind(), l.grant.name, "error", err)
 			}
 			renewAt = c.now().Add(backoff(failures, 100*time.Millisecond, time.Second))
 			failures++
@@ -333,9 +378,12 @@ func (l *Lock) renew(ctx context.Context) error {
 	// This check comes first, so that a late response cannot revive the lock.
 	l.check()
 	if err == nil {
+		if l.onRenewal != nil {
+			l.onRenewal(resp)
+		}
 		l.grant.lease.extend(resp)
 		l.publishLease()
-	} else if rejection := asAPIError(err); rejection.Code == "token_stale" {
+	} else if rejection := asAPIError(err); rejection.Code == "token_stale" || rejection.endsSession() {
 		l.loseUnlessFinished(rejection.endedBy, rejection.Detail)
 	}
 	return err
@@ -348,11 +396,16 @@ func (l *Lock) settle() {
 	if l.releaseErr != nil {
 		c.noteAbandoned()
 	}
-	if l.releaseErr != nil && c.running.Err() == nil { // Close reports the locks that it leaves.
-		c.log.Warn("holdfast: a lock was lost or not released", "lock", l.grant.name, "error", l.releaseErr)
+	// Close reports the locks that it leaves, and a lost session is reported only once.
+	if l.releaseErr != nil && c.running.Err() == nil && l.grant.session.loss() == nil {
+		c.log.Warn("holdfast: a "+l.grant.kind()+" was lost or not released", l.grant.kind(), l.grant.name, "error", l.releaseErr)
 	}
 	close(l.settled)
-	if errors.Is(l.releaseErr, ErrUnavailable) {
+	if s := l.grant.session; s != nil {
+		if l.releaseErr != nil && s.lease.renewing.Err() == nil {
+			s.cleanUp(l.backgroundRelease())
+		}
+	} else if errors.Is(l.releaseErr, ErrUnavailable) {
 		c.cleanups.Go(func() {
 			if err := l.releaseInBackground(); err != nil {
 				c.noteAbandoned()
@@ -363,8 +416,7 @@ func (l *Lock) settle() {
 
 // releaseInBackground retries the release until the outage ends or the client is closed.
 func (l *Lock) releaseInBackground() error {
-	c, release := l.client, l.grant.call("release", l.outcome)
-	release.priority = background
+	c, release := l.client, l.backgroundRelease()
 	if !l.grant.isBound() {
 		// Later on, the token may belong to a holder in a rebuilt cluster.
 		_, err := c.callWithin(c.running, l.grant.lease.deadline.Sub(c.now()), release)
@@ -374,8 +426,33 @@ func (l *Lock) releaseInBackground() error {
 	return err
 }
 
+func (l *Lock) backgroundRelease() *call {
+	release := l.grant.call("release", l.outcome)
+	release.priority = background
+	return release
+}
+
+// deadline returns until when the grant is certain to last.
+func (l *Lock) deadline() time.Time {
+	own := l.grant.lease.deadline
+	if l.grant.session == nil {
+		return own
+	}
+	shared := l.grant.session.lease.lease.Load().deadline
+	if l.grant.hasDeadline() && own.Before(shared) {
+		return own
+	}
+	return shared
+}
+
 func (l *Lock) release() error {
-	c, deadline := l.client, l.grant.lease.deadline
+	c, deadline, session := l.client, l.deadline(), l.grant.session
+	if session.hasEnded() {
+		if loss := l.currentLoss(); loss != nil {
+			return loss
+		}
+		return nil
+	}
 	if c.running.Err() != nil {
 		return l.lose("", "the client was closed before the work ended, so the lock is left to expire")
 	}
@@ -413,6 +490,8 @@ func (l *Lock) release() error {
 		return nil
 	case errors.Is(err, errClusterReplaced):
 		return l.lose("", err.Error())
+	case rejection.Code == "token_stale" && session.hasEnded():
+		return nil // Session.Close has overtaken the release.
 	case rejection.Code == "token_stale":
 		// A lease that ran out after the work had ended has protected all of it. A run is not done, however.
 		hasRunOut := !c.now().Before(deadline) && slices.Contains([]string{"expired", "max_hold", "unknown"}, rejection.endedBy)
@@ -421,5 +500,5 @@ func (l *Lock) release() error {
 		}
 		return l.lose(rejection.endedBy, rejection.Detail)
 	}
-	return fmt.Errorf("release lock %q: %w", l.grant.name, err)
+	return fmt.Errorf("release %s %q: %w", l.grant.kind(), l.grant.name, err)
 }

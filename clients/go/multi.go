@@ -21,12 +21,9 @@ type MultiLock struct {
 // atomically: it gets all of them or none. A waiting call reserves nothing, so it
 // cannot deadlock with another, but it can starve if the locks are always busy.
 func (c *Client) AcquireAll(ctx context.Context, names []string, opts ...Option) (*MultiLock, error) {
-	grants, err := c.acquireAll(ctx, names, opts)
+	grants, err := c.acquireAll(ctx, names, options{isByHand: true}, opts)
 	if err != nil {
 		return nil, err
-	}
-	for _, grant := range grants {
-		grant.isByHand = true
 	}
 	return c.holdAll(context.WithoutCancel(ctx), grants), nil
 }
@@ -34,15 +31,15 @@ func (c *Client) AcquireAll(ctx context.Context, names []string, opts ...Option)
 // WithLocks is like [Client.WithLock], but holds several locks, which it acquires
 // as [Client.AcquireAll] does. The work's context ends if any of them is lost.
 func (c *Client) WithLocks(ctx context.Context, names []string, work func(context.Context, *MultiLock) error, opts ...Option) error {
-	grants, err := c.acquireAll(ctx, names, opts)
+	grants, err := c.acquireAll(ctx, names, options{}, opts)
 	if err != nil {
 		return err
 	}
 	return c.holdAll(ctx, grants).run(work).err()
 }
 
-func (c *Client) acquireAll(ctx context.Context, names []string, opts []Option) ([]*grant, error) {
-	o := options{recipe: recipeMulti, body: acquireBody{Locks: slices.Clone(names)}}
+func (c *Client) acquireAll(ctx context.Context, names []string, o options, opts []Option) ([]*grant, error) {
+	o.recipe, o.body.Locks = recipeMulti, slices.Clone(names)
 	if err := o.apply(opts); err != nil {
 		return nil, err
 	}
@@ -67,7 +64,7 @@ func (c *Client) acquireAll(ctx context.Context, names []string, opts []Option) 
 
 func (c *Client) holdAll(parent context.Context, grants []*grant) *MultiLock {
 	m := new(MultiLock)
-	m.ctx, m.stopWork = c.open.limit(parent)
+	m.ctx, m.stopWork = c.scopeOf(grants[0].session).limit(parent)
 	for _, g := range grants {
 		m.locks = append(m.locks, c.hold(parent, g, m.stopWork))
 	}
@@ -77,6 +74,9 @@ func (c *Client) holdAll(parent context.Context, grants []*grant) *MultiLock {
 // Locks returns the locks in the order of their names in the call. Each has its
 // own fencing token, and can be released early.
 func (m *MultiLock) Locks() []*Lock { return slices.Clone(m.locks) }
+
+// Sequence is like [Lock.Sequence]. All locks of the request have the same number.
+func (m *MultiLock) Sequence() int64 { return m.locks[0].Sequence() }
 
 // Context is like [Lock.Context], and ends when any of the locks is lost.
 func (m *MultiLock) Context() context.Context { return leaseContext{m.ctx, m} }
@@ -104,6 +104,9 @@ func (m *MultiLock) Release() error {
 func (m *MultiLock) check() {
 	for _, lock := range m.locks {
 		lock.check()
+	}
+	if s := m.locks[0].grant.session; s != nil && s.lease.ctx.Err() != nil {
+		m.stopWork(context.Cause(s.lease.ctx))
 	}
 }
 

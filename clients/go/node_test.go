@@ -30,6 +30,8 @@ func TestRealNode(t *testing.T) {
 	t.Run("runs", func(t *testing.T) { testRuns(t, c) })
 	t.Run("multi-locks", func(t *testing.T) { testMultiLocks(t, c) })
 	t.Run("observer", func(t *testing.T) { testObserver(t, c) })
+	t.Run("sessions", func(t *testing.T) { testSessions(t, c) })
+	t.Run("queue", func(t *testing.T) { testQueue(t, c) })
 	t.Run("schedule", func(t *testing.T) { testSchedule(t, c) })
 	t.Run("partitions", func(t *testing.T) { testPartitions(t, c) })
 	_, err = c.TryAcquire(t.Context(), "payroll/lock")
@@ -162,4 +164,61 @@ func testObserver(t *testing.T, c *Client) {
 	wantErr(t, <-ended, context.Canceled)
 	_, err, _ := next()
 	wantErr(t, err, context.Canceled)
+}
+
+func testSessions(t *testing.T, c *Client) {
+	ctx := t.Context()
+	s, err := c.NewSession(ctx, TTL(time.Hour), Metadata(map[string]string{"zone": "a"}))
+	wantErr(t, err, nil)
+	member := acquireIn(t, s, "billing/s/members", Shared(), Metadata(map[string]int{"port": 80}))
+	acquireIn(t, s, "billing/s/permits", Semaphore(3), Permits(2), MaxHold(time.Hour))
+	multi, err := s.AcquireAll(ctx, []string{"billing/s/from", "billing/s/to"})
+	wantErr(t, err, nil)
+	_, err = s.TryAcquire(ctx, "billing/s/from")
+	wantErr(t, err, ErrHeld)
+	wantErr(t, s.Lead(ctx, "billing/s/leader", func(ctx context.Context, lock *Lock) error { return lock.Proclaim(ctx, 1) }), nil)
+
+	var names []string
+	for lock, err := range c.List(ctx, "billing/s/") {
+		wantErr(t, err, nil)
+		wantEqual(t, "session", lock.Holders[0].Session, s.ID())
+		names = append(names, strings.TrimPrefix(lock.Name, "billing/s/")+string(lock.Holders[0].Metadata))
+	}
+	wantEqual(t, "locks", strings.Join(names, " "), `from members{"port":80} permits to`)
+
+	// Another caller releases one lock, which the next renewal finds out.
+	taken := multi.Locks()[1]
+	_, err = c.transport.do(ctx, taken.grant.callWith("release", map[string]int64{"token": taken.Token()}))
+	wantErr(t, err, nil)
+	resp, err := c.transport.do(ctx, s.lease.grant.call("renew", outcome{}))
+	wantErr(t, err, nil)
+	s.noteRenewal(resp)
+	wantLoss(t, multi.Err(), LostError{Lock: "billing/s/to", EndedBy: "released"})
+	wantEqual(t, "losses, without the session's own releases", resp.Lost, 1)
+	wantErr(t, s.loseMissingLocks(ctx), nil)
+	wantErr(t, member.Err(), nil)
+
+	wantErr(t, s.Close(), nil)
+	for lock, err := range c.List(ctx, "billing/s/") {
+		t.Errorf("%v remains, or the list failed with %v", lock, err)
+	}
+}
+
+func testQueue(t *testing.T, c *Client) {
+	const name = "billing/queue"
+	s, err := c.NewSession(t.Context(), TTL(time.Hour))
+	wantErr(t, err, nil)
+	holder := acquireIn(t, s, name, OnQueued(func(QueuePosition) { t.Error("a free lock has no queue") }))
+	var queued QueuePosition
+	lock := acquireIn(t, s, name, OnQueued(func(position QueuePosition) {
+		queued = position
+		info, err := c.Inspect(t.Context(), name)
+		wantErr(t, err, nil)
+		wantEqual(t, "holder", info.Holders[0].Sequence, holder.Sequence())
+		wantEqual(t, "waiter", info.Waiters[0], Waiter{Sequence: position.Sequence, Session: s.ID(), Owner: "tester", Mode: "exclusive"})
+		wantErr(t, holder.Release(), nil)
+	}))
+	wantEqual(t, "position", queued, QueuePosition{Sequence: lock.Sequence(), Position: 1})
+	wantEqual(t, "has a later sequence number", lock.Sequence() > holder.Sequence(), true)
+	wantErr(t, s.Close(), nil)
 }

@@ -9,59 +9,28 @@ import (
 	"io"
 	"iter"
 	"net/http"
-	"net/url"
 	"reflect"
 	"strings"
 	"time"
 )
 
-// LockInfo is a snapshot of a lock. It may be outdated as soon as it is read, so
-// it gives no permission to work.
-type LockInfo struct {
-	// Holders are the first holders in token order. A lock in cooldown has none.
-	Holders []Holder
-	// QueueLength is the number of waiters.
-	QueueLength int
-}
-
-// A Holder holds a lock, or leads an election.
-type Holder struct {
-	// Token is the holder's fencing token.
-	Token int64
-	// Owner is the holder's [Config.Owner].
-	Owner string
-	// Mode is "exclusive", "shared" or "permits".
-	Mode string
-	// Value is the JSON encoding of a leader's [Value]. It is nil for other holders.
-	Value json.RawMessage
-}
-
-// Inspect reads the current state of a lock.
-func (c *Client) Inspect(ctx context.Context, name string) (LockInfo, error) {
-	reading, stop := context.WithTimeoutCause(ctx, c.timeout, ErrUnavailable)
-	defer stop()
-	reading, cancel := c.open.limit(reading)
-	defer cancel(nil)
-	info, err := c.inspect(reading, name)
-	return info, withContextErr(ctx, err)
-}
-
-func (c *Client) inspect(ctx context.Context, name string) (LockInfo, error) {
+// leader returns the first holder of a lock, or nil. It waits through an outage.
+func (c *Client) leader(ctx context.Context, name string) (*Holder, error) {
 	if err := checkName(name); err != nil {
-		return LockInfo{}, err
+		return nil, err
 	}
-	read := &call{method: http.MethodGet, path: lockPath(name), name: name, matches: func(r *response) bool { return r.Lock != "" }}
-	resp, err := c.transport.do(ctx, read)
+	var page lockPage
+	resp, err := c.transport.do(ctx, lockPageCall(name, ""))
+	if err == nil {
+		err = json.Unmarshal(resp.content, &page)
+	}
 	if err != nil {
-		return LockInfo{}, fmt.Errorf("read lock %q: %w", name, err)
+		return nil, fmt.Errorf("read lock %q: %w", name, err)
 	}
-	info := LockInfo{QueueLength: resp.QueueLength}
-	for _, h := range resp.Holders {
-		if h.Mode != "resting" {
-			info.Holders = append(info.Holders, Holder{Token: h.Token, Owner: h.Owner, Mode: h.Mode, Value: h.Metadata["value"]})
-		}
+	if holders := page.holders(); len(holders) > 0 {
+		return &holders[0], nil
 	}
-	return info, nil
+	return nil, nil
 }
 
 // Observe yields the leader of an election, or nil while it has none, and then
@@ -75,15 +44,14 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[*Holder, er
 		// Events only say when to read the lock again, so a broken stream has no state to resume.
 		previous := Holder{Token: -1}
 		for range c.changes(observing, name) {
-			info, err := c.inspect(observing, name)
+			leader, err := c.leader(observing, name)
 			if err != nil {
 				yield(nil, withContextErr(ctx, err))
 				return
 			}
-			var leader *Holder
 			var current Holder
-			if len(info.Holders) > 0 {
-				leader, current = &info.Holders[0], info.Holders[0]
+			if leader != nil {
+				current = *leader
 			}
 			if !reflect.DeepEqual(current, previous) && !yield(leader, nil) {
 				return
@@ -95,7 +63,7 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[*Holder, er
 
 // changes yields whenever the lock's holder may have changed, and at once after ctx ends.
 func (c *Client) changes(ctx context.Context, name string) func(yield func() bool) {
-	path := "/v1/events?state=false&lock=" + strings.ReplaceAll(url.QueryEscape(name), "+", "%20")
+	path := "/v1/events?state=false&lock=" + queryEscape(name)
 	return func(yield func() bool) {
 		for failures := 0; yield(); failures++ {
 			for event := range c.transport.events(ctx, path) {

@@ -21,6 +21,7 @@ const (
 	recipeOnce  recipe = "Once"
 	recipeLead  recipe = "Lead"
 
+	recipeSession    recipe = "NewSession"
 	recipeSchedule   recipe = "Schedule"
 	recipePartitions recipe = "Partitions"
 
@@ -32,7 +33,10 @@ type options struct {
 	body        acquireBody
 	maxWait     *time.Duration // nil waits until the context ends
 	onError     func(error)
+	onQueued    func(QueuePosition)
 	retryDenied bool
+	session     *Session // nil for a lock with a lease of its own
+	isByHand    bool     // whether the caller releases the lock, instead of running work under it
 
 	schedule      nextRunBody
 	drain         *time.Duration // nil has no limit
@@ -44,8 +48,9 @@ type acquireBody struct {
 	Locks       []string        `json:"locks,omitzero"` // for a multi-lock
 	RequestID   string          `json:"requestId"`
 	Wait        millis          `json:"waitMs,omitzero"`
-	Poll        millis          `json:"pollMs,omitzero"`
-	TTL         millis          `json:"ttlMs"`
+	Poll        *millis         `json:"pollMs,omitzero"`
+	TTL         millis          `json:"ttlMs,omitzero"`
+	Session     string          `json:"session,omitzero"`
 	MinHold     millis          `json:"minHoldMs,omitzero"`
 	MaxHold     millis          `json:"maxHoldMs,omitzero"`
 	LockDelay   millis          `json:"lockDelayMs,omitzero"`
@@ -73,6 +78,8 @@ func (o *options) apply(opts []Option) error {
 		}
 	}
 	switch body := o.body; {
+	case o.recipe == recipeSession && (o.maxWait != nil || body.MinHold+body.MaxHold+body.LockDelay > 0):
+		return errors.New("holdfast: MaxWait, MinHold, MaxHold and LockDelay do not apply to NewSession: pass them with each lock")
 	case body.Mode != "" && body.Limit > 0:
 		return errors.New("holdfast: Shared and Semaphore cannot be combined")
 	case body.Permits > body.Limit:
@@ -83,10 +90,13 @@ func (o *options) apply(opts []Option) error {
 	return nil
 }
 
-// TTL sets how long the lock outlives a crashed holder, from one second to one
-// day. It does not limit the work. The default is 30 seconds.
+// TTL sets how long the lock or the [Session] outlives a crashed holder, from one second
+// to one day. It does not limit the work. The default is 30 seconds.
 func TTL(d time.Duration) Option {
 	return func(o *options) error {
+		if o.session != nil {
+			return errors.New("TTL does not apply to a lock in a session, which has the session's: pass it to NewSession")
+		}
 		o.body.TTL = toMillis(d)
 		return inRange("TTL", d, time.Second, day)
 	}
@@ -180,6 +190,43 @@ func encodeValue(v any) (json.RawMessage, error) {
 		return nil, fmt.Errorf("invalid Value: %w", err)
 	}
 	return metadata, inRange("size of Value", len(metadata), 0, 4096)
+}
+
+// Metadata attaches the JSON encoding of v to a lock or a [Session], where other clients
+// can read it, as in [Holder.Metadata]. It must be a JSON object of at most 4 KiB, so pass
+// a struct or a map. A leader publishes a [Value] instead.
+func Metadata(v any) Option {
+	return func(o *options) (err error) {
+		o.body.Metadata, err = json.Marshal(v)
+		if err != nil {
+			return fmt.Errorf("invalid Metadata: %w", err)
+		}
+		if o.body.Metadata[0] != '{' {
+			return errors.New("invalid Metadata: it must be encoded as a JSON object, so pass a struct or a map")
+		}
+		return errors.Join(
+			o.require(recipeLock, "Metadata", recipeMulti, recipeOnce, recipeSession),
+			inRange("size of Metadata", len(o.body.Metadata), 0, 4096),
+		)
+	}
+}
+
+// A QueuePosition describes a request that waits for a lock.
+type QueuePosition struct {
+	// Sequence is the request's sequence number, which its grant has as [Lock.Sequence].
+	Sequence int64
+	// Position is 1 for the next request to be served. It is 0 for a multi-lock, which is in no queue.
+	Position int
+}
+
+// OnQueued calls f as soon as the request is queued, and then at most every three seconds if
+// its position has changed. It is not called if the lock is free. The caller's goroutine runs
+// f, which must return quickly, because the request is not polled meanwhile.
+func OnQueued(f func(QueuePosition)) Option {
+	return func(o *options) error {
+		o.onQueued = f
+		return o.require(recipeLock, "OnQueued", recipeMulti, recipeOnce, recipeLead)
+	}
 }
 
 // RetryDenied says whether [Client.Lead] reports a denial to [OnError] and campaigns

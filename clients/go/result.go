@@ -68,8 +68,8 @@ func (r result) err() error {
 		return r.loss
 	case !r.stop.isIn(r.workErr) || errors.Is(r.workErr, r.stop.cause):
 		return r.workErr
-	case r.workErr == r.stop.err && r.stop.cause == ErrClosed: //nolint:errorlint // The work adds nothing to the client's own signal.
-		return ErrClosed
+	case r.workErr == r.stop.err && (r.stop.cause == ErrClosed || r.stop.cause == errSessionClosed): //nolint:errorlint // The work adds nothing to the client's own signal.
+		return r.stop.cause
 	}
 	return fmt.Errorf("%w: %w", r.stop.cause, r.workErr)
 }

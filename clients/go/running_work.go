@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -14,12 +15,18 @@ type runningWork struct {
 
 type runningCall struct {
 	goroutine goroutineID
+	session   *Session // of the locks, or nil
 	locks     []*Lock
 }
 
 // add records that this goroutine runs work under the locks, until it calls remove.
 func (w *runningWork) add(locks ...*Lock) (remove func()) {
-	call := &runningCall{currentGoroutine(), locks}
+	return w.addIn(locks[0].grant.session, locks...)
+}
+
+// addIn is like add, and also accepts a callback that has no lock yet.
+func (w *runningWork) addIn(session *Session, locks ...*Lock) (remove func()) {
+	call := &runningCall{currentGoroutine(), session, locks}
 	w.calls.Store(call, nil)
 	return func() { w.calls.Delete(call) }
 }
@@ -36,6 +43,11 @@ func (w *runningWork) locks() (held []*Lock) {
 	return held
 }
 
+// locksIn returns those of the locks that belong to the session.
+func (w *runningWork) locksIn(s *Session) []*Lock {
+	return slices.DeleteFunc(w.locks(), func(l *Lock) bool { return l.grant.session != s })
+}
+
 // await waits until the current work has returned or has lost its locks, or until ctx ends.
 func (w *runningWork) await(ctx context.Context) {
 	for _, lock := range w.locks() {
@@ -47,17 +59,26 @@ func (w *runningWork) await(ctx context.Context) {
 }
 
 // includesCaller reports whether this goroutine is running work.
-func (w *runningWork) includesCaller() bool { return len(w.locksOfCaller()) > 0 }
+func (w *runningWork) includesCaller() bool { return len(w.callsOfCaller()) > 0 }
 
-// locksOfCaller returns the locks under which this goroutine is running work.
-func (w *runningWork) locksOfCaller() (locks []*Lock) {
+// includesCallerIn reports whether this goroutine is running work of the session.
+func (w *runningWork) includesCallerIn(s *Session) bool {
+	return slices.ContainsFunc(w.callsOfCaller(), func(call *runningCall) bool { return call.session == s })
+}
+
+// includesCallerUnder reports whether this goroutine is running work under the lock.
+func (w *runningWork) includesCallerUnder(l *Lock) bool {
+	return slices.ContainsFunc(w.callsOfCaller(), func(call *runningCall) bool { return slices.Contains(call.locks, l) })
+}
+
+func (w *runningWork) callsOfCaller() (calls []*runningCall) {
 	caller := currentGoroutine()
 	for key := range w.calls.Range {
 		if call := key.(*runningCall); call.goroutine == caller {
-			locks = append(locks, call.locks...)
+			calls = append(calls, call)
 		}
 	}
-	return locks
+	return calls
 }
 
 // A goroutineID tells a call from within work apart from any other. Close and Release

@@ -7,8 +7,9 @@ import (
 
 // A Stub describes a lock for the unit test of a [Work]. All fields are optional.
 type Stub struct {
-	Name  string
-	Token int64 // the default is 1
+	Name     string
+	Token    int64 // the default is 1
+	Sequence int64 // the default is 1
 	// Run and Attempt imitate [Client.Once]. With a Run, the default Attempt is 1.
 	Run     string
 	Attempt int
@@ -22,7 +23,7 @@ type Stub struct {
 // child of ctx. The lock is held until it is released, or until lose is called.
 func (s Stub) Lock(ctx context.Context) (lock *Lock, lose func()) {
 	token := cmp.Or(s.Token, 1)
-	g := &grant{name: s.Name, token: token, readingToken: token, run: s.Run, attempt: s.Attempt, partition: s.Partition, isLeader: true}
+	g := &grant{name: s.Name, token: token, sequence: cmp.Or(s.Sequence, 1), readingToken: token, run: s.Run, attempt: s.Attempt, partition: s.Partition, isLeader: true}
 	if s.Run != "" {
 		g.attempt = cmp.Or(s.Attempt, 1)
 	}

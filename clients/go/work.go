@@ -91,6 +91,9 @@ func (c *Client) Lead(ctx context.Context, name string, work Work, opts ...Optio
 	}
 	campaign, cancel := c.serving.limit(ctx)
 	defer cancel(nil)
+	// A term ends with its session by itself, and then has a cause that names the lock.
+	candidacy, leave := c.scopeOf(o.session).limit(campaign)
+	defer leave(nil)
 
 	for failures := 0; ; {
 		grant, err := c.acquire(campaign, name, o)
@@ -108,13 +111,13 @@ func (c *Client) Lead(ctx context.Context, name string, work Work, opts ...Optio
 			if c.now().Sub(electedAt) > time.Minute {
 				failures = 0
 			}
-		case ctx.Err() == nil && campaign.Err() != nil:
-			return ErrClosed
+		case ctx.Err() == nil && candidacy.Err() != nil:
+			return context.Cause(candidacy)
 		case ctx.Err() != nil || !o.campaignsAfter(err):
 			return err
 		}
 		o.onError(err)
-		sleep(campaign, backoff(failures, time.Second, 32*time.Second))
+		sleep(candidacy, backoff(failures, time.Second, 32*time.Second))
 		failures++
 	}
 }

@@ -100,7 +100,7 @@ func (w *scriptedWorker) respond(r fakeRequest) (status int, body object, isScri
 		return http.StatusOK, w.next, true
 	case r.action == "sessions":
 		w.sessions++
-		return http.StatusCreated, object{"session": "s-" + strconv.Itoa(w.sessions), "validForMs": r.TTLMs}, true
+		return http.StatusCreated, object{"session": "s-" + strconv.Itoa(w.sessions), "validForMs": r.TTLMs, "renewInMs": r.TTLMs / 3}, true
 	case r.action == "withdraw" && r.RequestID[:2] == "s-":
 		return http.StatusNoContent, nil, true
 	case r.action == "heartbeat":

@@ -45,6 +45,26 @@ t.test('the workers run, and gocron executes each run once', { ...options }, asy
     'jobs: context canceled',
     'partitions: context canceled',
     'runs with the locker: 3',
+    'session: <nil>',
+    'indexers/10.0.0.8 has the metadata {"zone":"b"}',
+  ])
+})
+
+t.test('the port from etcd hands over membership and leadership together', { ...options }, async (t) => {
+  const directory = join(moduleDirectory, 'internal/adapter')
+  const imports = ['context', 'encoding/json', 'time', 'holdfast.invalid/holdfast'].map((path) => `import "${path}"`)
+  const heading = "From etcd's Go package `concurrency`"
+  const port = printedCode({ page: 'docs/reference/migrating.md', heading, language: 'go' })
+  const built = await build(t, directory, {
+    [join(directory, 'main.go')]: readFileSync(join(root, 'test/go/etcd-port/main.go'), 'utf8'),
+    [join(directory, 'port.go')]: ['package main', ...imports, port].join('\n'),
+  })
+  t.same((await run([built], root, env)).trimEnd().split('\n'), [
+    'replicas [{a} {b}], primary "a"',
+    'a has lost its session: true',
+    'replicas [{b}], primary "b"',
+    'b has resigned: <nil>',
+    'replicas [], primary ""',
   ])
 })
 

@@ -76,7 +76,7 @@ export const mutants: readonly GoMutant[] = [
   ]),
   mutant('gives up a lock when its key is denied', 'renewals with a rejected key', [
     'lock.go',
-    '; rejection.Code == "token_stale" {',
+    '; rejection.Code == "token_stale" || rejection.endsSession() {',
     '; rejection.Code != "" {',
   ]),
   mutant('does not fail over', 'one of two nodes is down', ['retry.go', 'pick(r.tried)', 'pick(nil)']),
@@ -94,7 +94,7 @@ export const mutants: readonly GoMutant[] = [
     'trusts a silent long poll',
     'hung node behind a balancer, while waiting',
     ['acquire.go', 'longPoll = 3', 'longPoll = 50'],
-    ['acquire.go', 'pollMax := firstPoll', 'pollMax := longPoll'],
+    ['acquire.go', 'return firstPoll', 'return longPoll'],
   ),
   mutant('waits long for a silent attempt', 'several silent attempts in a row', [
     'transport.go',
@@ -104,7 +104,7 @@ export const mutants: readonly GoMutant[] = [
   mutant('ignores Retry-After', 'own waiters behind a rate limit', ['retry.go', 't.throttle.wait(ctx)', '']),
   mutant('ends a campaign despite RetryDenied', 'key that arrives late', ['work.go', 'o.retryDenied && ', 'false && ']),
   mutant('leaves a lost lock to expire', 'release of a lost lock', ['lock.go', 'isFirst && loss', 'false && loss']),
-  mutant('keeps its locks in a new cluster', 'replaced cluster', ['grant.go', 'cluster: resp.cluster,', '']),
+  mutant('keeps its locks in a new cluster', 'replaced cluster', ['grant.go', 'cluster:      resp.cluster,', '']),
   mutant('names no cluster in its requests', 'release in a replaced cluster', [
     'conn.go',
     'if r.cluster != "" {',

@@ -23,6 +23,14 @@ func main() {
 	fmt.Println("jobs:", untilLogged(client, jobs, "writing the report for 2"))
 	fmt.Println("partitions:", untilLogged(client, partitions, "processing a batch of shard 11"))
 	fmt.Println("runs with the locker:", onThreeReplicas(client))
+	fmt.Println("session:", untilLogged(client, func(ctx context.Context, client *holdfast.Client) error {
+		return index(ctx, client, "10.0.0.7")
+	}, "indexing with fencing token"))
+	lock := must(client.Acquire(context.Background(), "indexers/10.0.0.8", holdfast.Metadata(map[string]string{"zone": "b"})))
+	log.SetOutput(os.Stdout)
+	log.SetFlags(0)
+	check(logIndexers(context.Background(), client))
+	check(lock.Release())
 	check(client.Close())
 }
 

@@ -20,10 +20,11 @@ import (
 
 type command struct {
 	Cell, Command, Recipe, Endpoint, Key, KeyFile, Lock, Mode, Value           string
-	Cron, TimeZone                                                             string
+	Metadata                                                                   json.RawMessage
+	Cron, TimeZone, Session                                                    string
 	Endpoints, Names                                                           []string
 	Token, TTLMs, MaxHoldMs, TimeoutMs, BusyMs                                 int64
-	Environment                                                                bool
+	Environment, ReportQueue                                                   bool
 	Limit, Count                                                               int
 	MaxPartitions, MaxAttempts                                                 *int
 	RetryMs, HealthyAfterMs, LockDelayMs, CatchUpMs, JitterMs, StartDeadlineMs *int
@@ -37,7 +38,7 @@ var errWorkFailed = errors.New("the work failed")
 func main() {
 	write(fields{
 		"recipes":  []string{"acquire", "withLock", "once", "lead"},
-		"features": []string{"endpoints", "keyFile", "schedule", "partitions", "environment", "closeInside"},
+		"features": []string{"endpoints", "keyFile", "schedule", "partitions", "environment", "closeInside", "sessions", "sequence", "inspect"},
 	})
 	clients, cells := map[string]*holdfast.Client{}, map[string]*cell{}
 	for input := json.NewDecoder(os.Stdin); ; {
@@ -66,6 +67,10 @@ func main() {
 		ctx, stop := context.WithCancel(context.Background())
 		c := &cell{name: cmd.Cell, client: clients[cmd.Endpoint], isWorker: cmd.Recipe == "schedule" || cmd.Recipe == "partitions", stop: stop, results: make(chan error, 1), closings: make(chan command, 1)}
 		c.usesEnvironment = cmd.Environment
+		c.locker = c.client
+		if cmd.Session != "" {
+			c.session = sharedSession(c.client, cmd)
+		}
 		cells[cmd.Cell] = c
 		go func() { c.report("settled", describe(c.run(ctx, cmd))) }()
 	}
@@ -75,6 +80,8 @@ type cell struct {
 	name     string
 	isWorker bool
 	client   *holdfast.Client
+	locker   locker
+	session  func() (*holdfast.Session, error) // nil without one
 	stop     context.CancelFunc
 	lock     atomic.Pointer[holdfast.Lock]
 	results  chan error   // what the work returns
@@ -101,6 +108,8 @@ func (c *cell) obey(cmd command) {
 		c.stop()
 	case "close":
 		go c.close(cmd)
+	case "closeSession":
+		go c.closeSession()
 	case "closeInside":
 		c.closings <- cmd
 	}
@@ -120,7 +129,28 @@ func (c *cell) close(cmd command) {
 }
 
 func (c *cell) run(ctx context.Context, start command) error {
+	switch start.Recipe {
+	case "inspect":
+		return c.inspect(ctx, start.Lock)
+	case "list":
+		return c.list(ctx, start.Lock)
+	}
 	opts := []holdfast.Option{holdfast.TTL(time.Duration(start.TTLMs) * time.Millisecond)}
+	if c.session != nil {
+		session, err := c.session()
+		if err != nil {
+			return err
+		}
+		c.locker, opts = session, nil
+	}
+	if start.Metadata != nil {
+		opts = append(opts, holdfast.Metadata(start.Metadata))
+	}
+	if start.ReportQueue {
+		opts = append(opts, holdfast.OnQueued(func(queued holdfast.QueuePosition) {
+			c.report("queued", fields{"sequence": queued.Sequence, "position": queued.Position})
+		}))
+	}
 	if start.MaxHoldMs > 0 {
 		opts = append(opts, holdfast.MaxHold(time.Duration(start.MaxHoldMs)*time.Millisecond))
 	}
@@ -139,13 +169,13 @@ func (c *cell) run(ctx context.Context, start command) error {
 	}
 	switch start.Recipe {
 	case "acquire":
-		lock, err := c.client.Acquire(ctx, start.Lock, opts...)
+		lock, err := c.locker.Acquire(ctx, start.Lock, opts...)
 		if err != nil {
 			return err
 		}
 		return errors.Join(c.work(lock.Context(), lock), lock.Release())
 	case "withLock":
-		return c.client.WithLock(ctx, start.Lock, func(ctx context.Context, lock *holdfast.Lock) error {
+		return c.locker.WithLock(ctx, start.Lock, func(ctx context.Context, lock *holdfast.Lock) error {
 			if start.BusyMs > 0 {
 				starve(time.Duration(start.BusyMs)*time.Millisecond, time.Duration(start.TTLMs)*time.Millisecond/6)
 			}
@@ -155,8 +185,77 @@ func (c *cell) run(ctx context.Context, start command) error {
 		_, err := c.client.Once(ctx, start.Lock, "only", c.work, opts...)
 		return err
 	default:
-		return c.client.Lead(ctx, start.Lock, c.work, append(opts, holdfast.Value(start.Value), holdfast.RetryDenied(start.KeyFile != ""), onError)...)
+		return c.locker.Lead(ctx, start.Lock, c.work, append(opts, holdfast.Value(start.Value), holdfast.RetryDenied(start.KeyFile != ""), onError)...)
 	}
+}
+
+// A locker is a client or a session.
+type locker interface {
+	Acquire(context.Context, string, ...holdfast.Option) (*holdfast.Lock, error)
+	WithLock(context.Context, string, holdfast.Work, ...holdfast.Option) error
+	Lead(context.Context, string, holdfast.Work, ...holdfast.Option) error
+}
+
+type sessionKey struct {
+	client *holdfast.Client
+	name   string
+}
+
+var sessions = map[sessionKey]func() (*holdfast.Session, error){}
+
+// sharedSession returns a function that opens the cell's session once, for all cells that name it.
+func sharedSession(client *holdfast.Client, start command) func() (*holdfast.Session, error) {
+	key := sessionKey{client, start.Session}
+	if sessions[key] == nil {
+		sessions[key] = sync.OnceValues(func() (*holdfast.Session, error) {
+			return client.NewSession(context.Background(), holdfast.TTL(time.Duration(start.TTLMs)*time.Millisecond))
+		})
+	}
+	return sessions[key]
+}
+
+func (c *cell) closeSession() {
+	session, err := c.session()
+	if err == nil {
+		err = session.Close()
+	}
+	if err != nil {
+		log.Print(err)
+	}
+	c.report("closed", fields{})
+}
+
+func (c *cell) inspect(ctx context.Context, name string) error {
+	info, err := c.client.Inspect(ctx, name)
+	if err != nil {
+		return err
+	}
+	waiters := []int64{}
+	for _, waiter := range info.Waiters {
+		waiters = append(waiters, waiter.Sequence)
+	}
+	c.report("listed", fields{"locks": []fields{{"lock": name, "holders": describeHolders(info.Holders), "waiters": waiters}}})
+	return nil
+}
+
+func (c *cell) list(ctx context.Context, prefix string) error {
+	locks := []fields{}
+	for lock, err := range c.client.List(ctx, prefix) {
+		if err != nil {
+			return err
+		}
+		locks = append(locks, fields{"lock": lock.Name, "holders": describeHolders(lock.Holders)})
+	}
+	c.report("listed", fields{"locks": locks})
+	return nil
+}
+
+func describeHolders(holders []holdfast.Holder) []fields {
+	described := []fields{}
+	for _, holder := range holders {
+		described = append(described, fields{"token": holder.Token, "sequence": holder.Sequence, "metadata": holder.Metadata})
+	}
+	return described
 }
 
 // starve delays every runnable goroutine by up to lag. It occupies only one CPU.
@@ -211,7 +310,7 @@ func (c *cell) runWorker(ctx context.Context, start command, opts []holdfast.Opt
 func (c *cell) work(ctx context.Context, lock *holdfast.Lock) error {
 	c.lock.Store(lock)
 	c.report("started", fields{
-		"token": lock.Token(), "partition": lock.Partition(),
+		"token": lock.Token(), "sequence": lock.Sequence(), "partition": lock.Partition(),
 		"run": lock.Run(), "attempt": lock.Attempt(), "plannedAt": lock.PlannedAt().UnixMilli(),
 	})
 	for stop := ctx.Done(); ; {
@@ -258,9 +357,14 @@ func describe(err error) fields {
 
 func codeOf(err error) any {
 	var apiErr *holdfast.APIError
+	var loss *holdfast.LostError
 	switch {
 	case err == nil:
 		return nil
+	case errors.As(err, &loss) && loss.Lock == "":
+		return "session_ended"
+	case errors.Is(err, errors.ErrUnsupported):
+		return "invalid_request"
 	case errors.Is(err, holdfast.ErrLost):
 		return "lock_lost"
 	case errors.Is(err, holdfast.ErrClosed):

@@ -1,0 +1,348 @@
+package holdfast
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"sync"
+	"time"
+)
+
+var errSessionClosed = &compoundError{"holdfast: the session is closed", []error{ErrClosed}}
+
+// A Session keeps any number of locks alive with one lease, like a session of ZooKeeper
+// or etcd. Its locks share one deadline, and end together if the process crashes or the
+// session is lost. A lock that is revoked or reaches its [MaxHold] does not end the others.
+//
+// Its methods take the same options as those of [Client], except for [TTL]. Every acquire
+// is a separate holder, so the goroutines of one session exclude each other too.
+//
+// A Session is safe for concurrent use.
+type Session struct {
+	// The session's lease is a Lock, which is renewed, watched and released like any other.
+	// The locks in the session have no goroutine, and consult that lease in each check.
+
+	client *Client
+	lease  *Lock
+	locks  sync.Map // has each *Lock as a key until its holder has finished, even if it is lost
+	taken  takenLocks
+
+	mu      sync.Mutex
+	state   sessionState
+	pending int // acquires and locks
+	byHand  int // the locks among them that the caller releases
+}
+
+type sessionState int
+
+const (
+	sessionOpen    sessionState = iota
+	sessionClosing              // Close is waiting for acquires and work.
+	sessionEnded                // No holder relies on the lease any longer.
+)
+
+// NewSession opens a session, which the client renews until it is closed or lost. The
+// options [TTL] and [Metadata] apply. It fails with [ErrUnavailable] after [Config.Timeout].
+//
+// The context limits only the opening. The caller must call [Session.Close].
+func (c *Client) NewSession(ctx context.Context, opts ...Option) (*Session, error) {
+	o := options{recipe: recipeSession}
+	if err := o.apply(opts); err != nil {
+		return nil, err
+	}
+	if err := c.addPending(); err != nil {
+		return nil, err
+	}
+	opening, cancel := c.open.limit(ctx)
+	defer cancel(nil)
+	g, err := c.openSession(opening, o.body.TTL, o.body.Metadata)
+	if err != nil {
+		c.pending.Done()
+		return nil, fmt.Errorf("open a session: %w", withContextErr(ctx, err))
+	}
+
+	s := &Session{client: c}
+	s.taken.latest.Store(new(lossNotice))
+	s.lease = c.newLock(context.WithoutCancel(ctx), g, firstOnly(func(error) { s.checkLocks() }))
+	s.lease.onRenewal = s.noteRenewal
+	c.sessions.Store(s, nil)
+	s.lease.startRenewing()
+	context.AfterFunc(s.lease.renewing, func() { c.sessions.Delete(s) })
+	context.AfterFunc(s.lease.ctx, func() {
+		s.checkLocks()
+		s.endIfIdle()
+	})
+	return s, nil
+}
+
+type sessionBody struct {
+	RequestID      string          `json:"requestId"`
+	TTL            millis          `json:"ttlMs"`
+	Name           string          `json:"name"`
+	Metadata       json.RawMessage `json:"metadata,omitzero"`
+	SupportsRevoke bool            `json:"supportsRevoke"`
+}
+
+// openSession returns the lease of a new session. It leaves a session whose response is
+// lost or late to expire, because that session has no locks.
+func (c *Client) openSession(ctx context.Context, ttl millis, metadata json.RawMessage) (*grant, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, c.timeout, ErrUnavailable)
+	defer cancel()
+	for {
+		c.lag.probe() // An outdated lag could end the session at once.
+		body := sessionBody{RequestID: rand.Text(), TTL: ttl, Name: c.owner, Metadata: metadata, SupportsRevoke: true}
+		resp, err := c.transport.do(ctx, &call{
+			method:  http.MethodPost,
+			path:    "/v1/sessions",
+			body:    func(bool) (any, time.Duration) { return body, 0 },
+			matches: func(r *response) bool { return r.Session != "" },
+		})
+		if err == nil {
+			g := newSessionGrant(ttl, resp)
+			err = c.renewIfDue(ctx, g)
+			if err == nil && g.lease.remaining(c.now()) > 0 {
+				return g, nil
+			}
+		}
+		if err != nil && (ctx.Err() != nil || !asAPIError(err).endsSession()) {
+			return nil, err
+		}
+	}
+}
+
+// ID returns the name by which the cluster knows the session, such as "s-17".
+func (s *Session) ID() string { return s.lease.grant.name }
+
+// Context returns a context that ends when the session is lost or is being closed. Its
+// cause matches [ErrSessionLost] or [ErrClosed]. Its methods read the clock, like those of
+// [Lock.Context].
+func (s *Session) Context() context.Context { return s.lease.Context() }
+
+// Err returns nil while the session is open, and afterwards the cause of [Session.Context].
+// It reads the clock, and sends no request.
+func (s *Session) Err() error { return s.lease.Err() }
+
+// WithLock is like [Client.WithLock], for a lock in the session.
+func (s *Session) WithLock(ctx context.Context, name string, work Work, opts ...Option) error {
+	return s.client.WithLock(ctx, name, work, s.options(opts)...)
+}
+
+// Acquire is like [Client.Acquire], for a lock in the session. The lock is held until
+// [Lock.Release] or [Session.Close].
+func (s *Session) Acquire(ctx context.Context, name string, opts ...Option) (*Lock, error) {
+	return s.client.Acquire(ctx, name, s.options(opts)...)
+}
+
+// TryAcquire is like [Session.Acquire], but fails with [ErrHeld] if the lock is busy.
+func (s *Session) TryAcquire(ctx context.Context, name string, opts ...Option) (*Lock, error) {
+	return s.client.TryAcquire(ctx, name, s.options(opts)...)
+}
+
+// WithLocks is like [Client.WithLocks], for locks in the session.
+func (s *Session) WithLocks(ctx context.Context, names []string, work func(context.Context, *MultiLock) error, opts ...Option) error {
+	return s.client.WithLocks(ctx, names, work, s.options(opts)...)
+}
+
+// AcquireAll is like [Client.AcquireAll], for locks in the session.
+func (s *Session) AcquireAll(ctx context.Context, names []string, opts ...Option) (*MultiLock, error) {
+	return s.client.AcquireAll(ctx, names, s.options(opts)...)
+}
+
+// Lead is like [Client.Lead], but campaigns only as long as the session lasts. When the
+// session is lost, it returns an error that matches [ErrSessionLost].
+func (s *Session) Lead(ctx context.Context, name string, work Work, opts ...Option) error {
+	return s.client.Lead(ctx, name, work, s.options(opts)...)
+}
+
+func (s *Session) options(opts []Option) []Option {
+	inSession := func(o *options) error {
+		o.session = s
+		o.body.Session, o.body.TTL = s.ID(), 0
+		return nil
+	}
+	return append([]Option{inSession}, opts...)
+}
+
+// Close ends the session, and never hands over a lock under running work:
+//
+//  1. The session's waits and the contexts of its locks end with the cause [ErrClosed].
+//  2. Close waits without a limit until the session's [Work] has returned, and renews the
+//     session meanwhile.
+//  3. One request releases all remaining locks, including those from [Session.Acquire].
+//     Stop using them before you call Close.
+//
+// If the session is lost, Close returns a [LostError], and does not wait for work beyond the
+// session's deadline. After [ErrUnavailable], the client keeps trying in the background.
+//
+// In the goroutine of the session's own work, Close returns at once, and the session ends
+// when all its work has returned. Close may be called more than once.
+func (s *Session) Close() error {
+	s.mu.Lock()
+	s.state = max(s.state, sessionClosing)
+	s.mu.Unlock()
+	s.lease.check()
+	s.lease.stopWork(errSessionClosed)
+	s.endIfIdle()
+	if s.client.work.includesCallerIn(s) {
+		return nil
+	}
+	if !isClosedWithin(s.lease.settled, slowClose) {
+		s.client.warnOfSlowWork(s.client.work.locksIn(s))
+	}
+	<-s.lease.settled
+	return s.lease.releaseErr
+}
+
+// CloseWithin is like [Session.Close], but waits for work only until the limit. The session
+// is then no longer renewed, so other holders can get its locks while that work continues.
+// End the process when CloseWithin returns a [LostError].
+func (s *Session) CloseWithin(limit time.Duration) error {
+	go func() {
+		if !isClosedWithin(s.lease.renewing.Done(), limit) && len(s.client.work.locksIn(s)) > 0 {
+			s.lease.loseUnlessFinished("", "it is left to expire, because its work was still running when CloseWithin stopped waiting")
+		}
+	}()
+	return s.Close()
+}
+
+// allLocks yields the locks whose holders have not finished.
+func (s *Session) allLocks() iter.Seq[*Lock] {
+	return func(yield func(*Lock) bool) {
+		s.locks.Range(func(key, _ any) bool { return yield(key.(*Lock)) })
+	}
+}
+
+// checkLocks passes the loss or the closing of the session on to its locks.
+func (s *Session) checkLocks() {
+	for lock := range s.allLocks() {
+		lock.check()
+	}
+}
+
+// loss returns nil unless the session is lost. A nil session, that of a lock with a
+// lease of its own, is never lost.
+func (s *Session) loss() *LostError {
+	if s == nil {
+		return nil
+	}
+	return s.lease.currentLoss()
+}
+
+// hasEnded reports whether the session is being closed in the cluster, with all its locks.
+func (s *Session) hasEnded() bool { return s != nil && s.lease.state.Load().isFinished }
+
+func (s *Session) limit(parent context.Context) (context.Context, context.CancelCauseFunc) {
+	return limit(parent, s.lease.ctx)
+}
+
+func (s *Session) addPending() error {
+	if err := s.Err(); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// The session may have ended since the check, which cannot be made under the mutex.
+	if err := context.Cause(s.lease.ctx); err != nil {
+		return err
+	}
+	s.pending++
+	return nil
+}
+
+func (s *Session) replacePending(grants []*grant) {
+	s.mu.Lock()
+	s.pending += len(grants) - 1
+	s.byHand += countByHand(grants...)
+	s.mu.Unlock()
+	if s.lease.ctx.Err() != nil {
+		go s.endIfIdle() // A canceled acquire must not wait for the cluster.
+	}
+}
+
+func countByHand(grants ...*grant) (count int) {
+	for _, g := range grants {
+		if g.isByHand {
+			count++
+		}
+	}
+	return count
+}
+
+// add makes a new lock follow the session.
+func (s *Session) add(l *Lock) {
+	if l.grant.hasDeadline() {
+		l.startWatching()
+	}
+	l.addedAt = s.client.now()
+	s.locks.Store(l, nil)
+	// From here on the session finds the lock. It may have missed it until now.
+	if taken := s.taken.find(l.grant); taken != nil {
+		taken.lose(l)
+	}
+	l.grant.noticeBefore = nil
+	l.check()
+	if s.hasEnded() {
+		_ = l.finish(nil) // Close has released the lock, as if it had been granted a moment earlier.
+	}
+}
+
+// remove releases a lock whose holder has finished.
+func (s *Session) remove(l *Lock) {
+	if l.grant.hasDeadline() {
+		l.stopWatching()
+	}
+	l.settle()
+	s.locks.Delete(l)
+	s.mu.Lock()
+	s.pending--
+	s.byHand -= countByHand(l.grant)
+	s.mu.Unlock()
+	s.endIfIdle()
+}
+
+// endIfIdle closes the session in the cluster once it is no longer open, and its holders
+// have finished. Only Session.Close may release the locks that were acquired by hand: after a
+// loss, or when the client is closed, their holders may still be working.
+func (s *Session) endIfIdle() {
+	if s.lease.ctx.Err() == nil {
+		return
+	}
+	s.mu.Lock()
+	isDue := s.state == sessionOpen && s.pending == 0 || s.state == sessionClosing && s.pending == s.byHand
+	if isDue {
+		s.state = sessionEnded
+	}
+	s.mu.Unlock()
+	if !isDue {
+		return
+	}
+	// The holders must know before the cluster hands their locks over.
+	s.checkLocks()
+	_ = s.lease.finish(nil) // Close returns the result, and a failure is logged.
+	for lock := range s.allLocks() {
+		_ = lock.finish(nil) // This sends no request.
+	}
+}
+
+// cleanUp retries a release or a withdrawal in the background for as long as the session is
+// renewed, which would otherwise keep the lock held. It closes the channel when that is done.
+func (s *Session) cleanUp(call *call) <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		ctx := s.lease.renewing
+		for failures := 0; ctx.Err() == nil; failures++ {
+			_, err := s.client.transport.do(ctx, call)
+			rejection := asAPIError(err)
+			if err == nil || rejection.Code == "token_stale" || rejection.endsSession() || errors.Is(err, errWrongName) {
+				return
+			}
+			sleep(ctx, backoff(failures, 100*time.Millisecond, 5*time.Second))
+		}
+	}()
+	return done
+}
