@@ -302,6 +302,7 @@ function asOneLock(group: LockGroup): UnderLockOptions['lock'] {
     locks: group.locks,
     signal: group.signal,
     remainingMs: () => group.remainingMs(),
+    lastRemainingMs: () => Math.max(...group.locks.map((lock) => lock.remainingMs())),
     release: ({ timeoutMs } = {}) => group.release({ timeoutMs }),
   }
 }

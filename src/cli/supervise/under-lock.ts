@@ -31,7 +31,11 @@ export interface PreparedCommand {
   readonly watchdog: WatchdogLink
 }
 
-type HeldLock = CommandOptions['lock'] & Pick<ClientLock, 'release'>
+type HeldLock = CommandOptions['lock'] &
+  Pick<ClientLock, 'release'> & {
+    /** How long the last lock of a multi-lock remains held, also if another is lost. */
+    readonly lastRemainingMs?: () => number
+  }
 
 export interface UnderLockOptions {
   readonly lock: HeldLock
@@ -259,7 +263,7 @@ export async function releaseAsDone(lock: HeldLock, output: Output): Promise<boo
  * run.
  */
 async function release(lock: HeldLock, report: AttemptReport, output: Output | null): Promise<void> {
-  const remainingMs = lock.remainingMs()
+  const remainingMs = lock.lastRemainingMs?.() ?? lock.remainingMs()
   if (remainingMs <= 0) return
   try {
     await lock.release({ ...report, timeoutMs: Math.max(1, Math.min(releaseMaxMs, remainingMs)) })
