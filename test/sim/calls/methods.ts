@@ -12,6 +12,9 @@ type SessionMethod = Exclude<keyof LockSession, 'id' | 'signal' | 'remainingMs' 
 
 type Caller<Target> = (target: Target, holder: Holder) => Promise<unknown>
 
+/** A client rejects a second schedule of a job, until the first is told to stop. */
+const scheduledJobs = new WeakMap<LockClient, Set<string>>()
+
 const periodMs = 2000
 
 const sessionCallers: Readonly<Record<SessionMethod, Caller<Pick<LockSession, SessionMethod>>>> = {
@@ -76,13 +79,18 @@ export const clientCallers: Readonly<Record<ClientMethod, Caller<LockClient>>> =
     ),
   async schedule(client, holder) {
     const when = (after: Date): Date => new Date((Math.floor(after.getTime() / periodMs) + 1) * periodMs)
+    const job = holder.lock()
+    const scheduled = scheduledJobs.get(client) ?? new Set()
+    if (scheduled.has(job)) return
+    scheduledJobs.set(client, scheduled.add(job))
     const schedule = client.schedule(
-      holder.lock(),
+      job,
       when,
       { catchUpMs: periodMs, owner: holder.options().owner, onError: holder.onError },
       holder.work,
     )
     await holder.linger()
+    scheduled.delete(job)
     await schedule.stop()
   },
   async partitions(client, holder) {
