@@ -106,7 +106,7 @@ async function recordJobs(api: Recorder): Promise<void> {
   const body = { once: '2030-01-01', confirm: true, owner: 'host-a', requestId: 'c41a7d09-63be-4e25' }
   const token = tokenIn(await api.send('POST /v1/locks/backup/acquire', { body }))
   await api.record('POST /v1/locks/backup/confirm', { body: { token } })
-  await api.send('POST /v1/locks/backup/release', { body: { token } })
+  await api.send('POST /v1/locks/backup/release', { body: { token, outcome: 'done' } })
   const failed = tokenIn(
     await api.send('POST /v1/locks/backup/acquire', { body: { once: '2030-01-02', maxAttempts: 1 } }),
   )

@@ -9,8 +9,8 @@ import { RunHistoryChecks } from './run-history.ts'
 class History extends ObservedTable {
   readonly evicted: string[] = []
 
-  constructor() {
-    super()
+  constructor(options: { version?: number } = {}) {
+    super(options)
     const checks = new RunHistoryChecks()
     checks.onEviction = ({ name }) => this.evicted.push(name)
     this.watch = (entry) => checks.applied(entry)
@@ -42,7 +42,7 @@ t.test('H54 an eviction from a full history is reported, and a forgotten run is 
 })
 
 t.test('H54 a run that is evicted by the entry that records it is reported', async (t) => {
-  const history = new History()
+  const history = new History({ version: 10 })
   const { token } = history.hold({ once: 'a' })
   history.leaveRoom(1)
   history.release(token)

@@ -38,7 +38,7 @@ t.test(
     const { script, a, b } = fixture()
     const reports: Report[] = []
     script.world.onReport = (report) => void (report.message.includes('evicted a run') && reports.push(report))
-    for (const run of ['schema-0', '2026-12-23', '2026-12-24']) {
+    for (const run of ['schema-0', 'schema-1', '2026-12-23', '2026-12-24']) {
       const once = { run, maxAttempts: 3, attempt: 0, at: 1, retryMs: 0, mustConfirm: false, keep: false }
       script.release(a, script.hold(a, { once, ...as('ann') }))
     }
