@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 
 /** The request that opens a multiplexed connection. */
 export const upgradeRequest =
-  'GET /v1/calls HTTP/1.1\r\nHost: bench\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\nHoldfast-Api: 2\r\n\r\n'
+  'GET /v1/calls HTTP/1.1\r\nHost: bench\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\nHoldfast-Api: 7\r\n\r\n'
 
 export interface Address {
   readonly host: string

@@ -1,5 +1,5 @@
 // Fields, query parameters and responses that several parts of the API share.
-import { holderModes, modes, endedByValues } from '../base/enums.ts'
+import { modes, endedByValues } from '../base/enums.ts'
 import { formatRule, lockNameLimits } from './formats.ts'
 import { limits } from './limits.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
@@ -41,24 +41,11 @@ export const ValidForMs = count(
     'request',
 )
 export const RenewInMs = Type.Optional(
-  count(
-    'when the next renewal is due, measured from the same moment as `validForMs`. Only with `Holdfast-Api` 7 or more, ' +
-      'from release 0.6.0 on, and not for a lock in a session',
-  ),
+  count('when the next renewal is due, measured from the same moment as `validForMs`; not for a lock in a session'),
 )
 export const Mode = oneOf(modes)
 export const Permits = Type.Integer({ minimum: 1, maximum: limits.permitsMax })
 export const EndedBy = oneOf(endedByValues)
-
-/** A field that the header `Holdfast-Api` can mask has a second one beside it, with the real value. */
-const unmasked = (field: string) => ({
-  description:
-    `the actual value of \`${field}\`, regardless of the \`Holdfast-Api\` header; absent in events, which are ` +
-    'never masked',
-})
-export const ActualMode = Type.Optional(oneOf(modes, unmasked('mode')))
-export const ActualHolderMode = Type.Optional(oneOf(holderModes, unmasked('mode')))
-export const ActualEndedBy = Type.Optional(oneOf(endedByValues, unmasked('endedBy')))
 
 export const Label = formatted('label', {
   maxLength: limits.labelMax,

@@ -1,16 +1,6 @@
 // Schemas for the holders and waiters of a lock, as responses show them.
 import { holderModes, waitReasons } from '../base/enums.ts'
-import {
-  ActualHolderMode,
-  ActualMode,
-  Identity,
-  Mode,
-  Permits,
-  Sequence,
-  SessionId,
-  MetadataOrNull,
-  Token,
-} from './fields.ts'
+import { Identity, Mode, Permits, Sequence, SessionId, MetadataOrNull, Token } from './fields.ts'
 import { attemptFields } from './jobs.ts'
 import { withheld, WithheldBy } from './pauses.ts'
 import { count, oneOf, orNull, Type } from './schema.ts'
@@ -45,7 +35,6 @@ export const Holder = Type.Object(
         '`resting` is a cooldown: the lock has no holder, but stays unavailable until a minimum hold time or lock ' +
         'delay has passed',
     }),
-    actualMode: ActualHolderMode,
     token: Token,
     sequence: Sequence,
     heldMs: count('time since the grant'),
@@ -109,7 +98,6 @@ const waiter = {
   owner: orNull(Type.String()),
   identity: Identity,
   mode: Mode,
-  actualMode: ActualMode,
   waitedMs: WaitedMs,
   waitEndsInMs: WaitEndsInMs,
   attended: Type.Boolean({ description: 'whether a client call is currently waiting for the result' }),

@@ -1,6 +1,6 @@
 // Schemas for jobs and their runs.
 import { runOutcomes, runStates } from '../base/enums.ts'
-import { ActualEndedBy, AppliedIndex, EndedBy, Identity, Label, LocksQuery, Token } from './fields.ts'
+import { AppliedIndex, EndedBy, Identity, Label, LocksQuery, Token } from './fields.ts'
 import { limits } from './limits.ts'
 import { withheld } from './pauses.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
@@ -75,7 +75,6 @@ const RunFailure = Type.Object({
   owner: orNull(Type.String()),
   endedAt: moment('when the grant ended'),
   endedBy: EndedBy,
-  actualEndedBy: ActualEndedBy,
   cause: orNull(Type.String({ description: 'as given by the holder, or by the operator who took the lock away' })),
   counted: Type.Boolean({ description: 'false for an interruption that used no attempt' }),
 })
@@ -94,7 +93,6 @@ export const Run = Type.Object(
     startedAt: moment('when the lock was granted'),
     endedAt: Type.Optional(moment('when the grant ended')),
     endedBy: Type.Optional(EndedBy),
-    actualEndedBy: ActualEndedBy,
     requestId: Type.Optional(
       Type.String({ description: "the request id of the attempt's acquire; present once the attempt has ended" }),
     ),

@@ -3,7 +3,6 @@ import type { Static } from 'typebox'
 import { lockKinds, modes, endedByValues } from '../base/enums.ts'
 import { locksScannedMax } from '../lockfsm/views/queries.ts'
 import {
-  ActualEndedBy,
   AppliedIndex,
   consistency,
   Cursor,
@@ -296,7 +295,6 @@ export const CheckResponse = Type.Object({
   lock: NameInPath,
   valid: Type.Boolean(),
   endedBy: Type.Optional(EndedBy),
-  actualEndedBy: ActualEndedBy,
   reason: Type.Optional(Reason),
   holders: { ...Holders, description: 'the first holders, and the holder with this token' },
 })
@@ -360,7 +358,6 @@ export const RequestView = Type.Object({
   endedBy: Type.Optional(
     Type.Unsafe<Static<typeof EndedBy> | null>({ type: ['string', 'null'], enum: [...endedByValues, null] }),
   ),
-  actualEndedBy: ActualEndedBy,
   appliedIndex: AppliedIndex,
 })
 export const CancelResponse = Type.Object({
@@ -436,10 +433,7 @@ export const ReleaseAllResponse = Type.Object({
       givenUp: GivenUp,
     }),
   ),
-  stale: Type.Array(
-    Type.Object({ ...grant, endedBy: EndedBy, actualEndedBy: ActualEndedBy, reason: Type.Optional(Reason) }),
-    {
-      description: 'tokens that no longer held their locks; these locks did not protect the work until it finished',
-    },
-  ),
+  stale: Type.Array(Type.Object({ ...grant, endedBy: EndedBy, reason: Type.Optional(Reason) }), {
+    description: 'tokens that no longer held their locks; these locks did not protect the work until it finished',
+  }),
 })

@@ -2,7 +2,7 @@
 import type { Static } from 'typebox'
 import { errorCodes, errorRows } from './errors.ts'
 import type { ErrorCode } from './errors.ts'
-import { ActualEndedBy, EndedBy, SessionId, Token } from './fields.ts'
+import { EndedBy, SessionId, Token } from './fields.ts'
 import { Holder, QueueLength, revocation } from './holders.ts'
 import { Run } from './jobs.ts'
 import { LockPause } from './pauses.ts'
@@ -39,7 +39,6 @@ export const Problem = Type.Object(
     session: Type.Optional(orNull(SessionId)),
     token: TokenInProblem,
     endedBy: Type.Optional(EndedBy),
-    actualEndedBy: ActualEndedBy,
     ...revocation,
     run: Type.Optional(Type.Object({ ...Run.properties, token: TokenInProblem }, { title: 'SettledRun' })),
     lock: Type.Optional(Type.String({ description: 'multi-lock requests: one of the locks that was unavailable' })),

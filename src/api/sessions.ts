@@ -1,7 +1,6 @@
 // Schemas for opening, renewing, reading and closing sessions.
 import { takenReasons, enumValues } from '../base/enums.ts'
 import {
-  ActualMode,
   AppliedIndex,
   Cursor,
   Identity,
@@ -127,7 +126,7 @@ const sessionFacts = {
 }
 export const SessionView = Type.Object({
   ...sessionFacts,
-  holds: Type.Array(Type.Object({ lock: Type.String(), token: Token, mode: Mode, actualMode: ActualMode })),
+  holds: Type.Array(Type.Object({ lock: Type.String(), token: Token, mode: Mode })),
   waits: Type.Array(
     Type.Object({ lock: Type.String(), sequence: Sequence, position: Position, requestId: Type.String() }),
   ),

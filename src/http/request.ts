@@ -76,11 +76,7 @@ export function inputOf(parts: Parts, url: string, headers: IncomingHttpHeaders)
   const { params, query, body, cluster = headers['holdfast-cluster']?.toString() } = parts
   const idempotencyKey = headers['idempotency-key']?.toString()
   const lastEventId = headers['last-event-id']?.toString()
-  return { params, query, body, apiVersion: apiVersionOf(headers), cluster, idempotencyKey, lastEventId }
-}
-
-export function apiVersionOf(headers: IncomingHttpHeaders): number {
-  return Number(headers['holdfast-api'] ?? 1)
+  return { params, query, body, isFromLibrary: 'holdfast-api' in headers, cluster, idempotencyKey, lastEventId }
 }
 
 export function identify({ authorizer }: Service, request: IncomingMessage, done: (caller: Caller) => void): void {

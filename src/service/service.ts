@@ -177,7 +177,7 @@ export class Service implements Backend {
 
   #start(operation: Operation, caller: Caller, input: Input, responder: Responder): void {
     try {
-      const { params, query, apiVersion, idempotencyKey, lastEventId } = input
+      const { params, query, isFromLibrary, idempotencyKey, lastEventId } = input
       // This comes first, because another cluster may also have other access keys, and a denial would hide the cause.
       if (input.cluster !== undefined) this.#checkCluster(input.cluster)
       const body = validate(operation, input)
@@ -195,7 +195,7 @@ export class Service implements Backend {
           return this.after(loadingCheckMs, () => {
             if (responder.isOpen && !this.#isClosed) restart()
           })
-        const call = { params, query, body, apiVersion, idempotencyKey, lastEventId, auth, backend: this }
+        const call = { params, query, body, isFromLibrary, idempotencyKey, lastEventId, auth, backend: this }
         if ('command' in operation) this.#command(operation, call, responder)
         else if ('view' in operation) this.#read(operation, call, responder, restart)
         else if ('compose' in operation) this.#compose(operation, call, responder)

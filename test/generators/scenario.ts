@@ -108,7 +108,7 @@ async function startLaterRelease(t: Test, nodeUrl: string) {
   const server = createServer((request, response) => {
     forward(request).then(
       ({ status, headers, body }) => {
-        const values = status >= 400 && { code: 'future_code', actualEndedBy: 'future_cause' }
+        const values = status >= 400 && { code: 'future_code', endedBy: 'future_cause' }
         response.writeHead(status, { 'content-type': String(headers['content-type']) })
         response.end(JSON.stringify({ ...body, ...values, futureField: { count: 1 } }))
       },

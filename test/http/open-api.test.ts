@@ -269,11 +269,11 @@ t.test('every example is valid, also with null in its nullable fields', async (t
   }
 })
 
-t.test('the header Holdfast-Api is documented where values can be masked', (t) => {
+t.test('the header Holdfast-Api is documented with its effect', (t) => {
   const { parameters } = document.paths['/v1/locks/{lock}']?.['get'] ?? {}
   t.match(
     parameters?.find(({ name }) => name === 'Holdfast-Api'),
-    { in: 'header', description: /actualMode/ },
+    { in: 'header', description: /shows no fencing token/ },
   )
   t.end()
 })

@@ -67,7 +67,7 @@ def test_the_revoked_lock_of_a_fastapi_dependency_passes_on_when_its_def_endpoin
     assert response.result() == (500, "Internal Server Error")
     operator.acquire(name, waitMs=50_000)
     _, check = operator.call("POST", f"/v1/locks/{name}/check", {"token": token})
-    assert check["actualEndedBy"] == "released"
+    assert check["endedBy"] == "released"
 
 
 def test_decorated_fastapi_endpoints_keep_their_parameters(app, post, client, url, name):

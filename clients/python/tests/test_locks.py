@@ -34,7 +34,7 @@ def test_a_holder_has_a_name_and_its_options_reach_the_cluster(client, operator,
     assert holder["endsInMs"] > 0
     assert lock.remaining() == 0
     assert lock.lost.wait()
-    assert [each["actualMode"] for each in operator.holders(name)] == ["resting"]
+    assert [each["mode"] for each in operator.holders(name)] == ["resting"]
 
 
 def test_a_try_lock_runs_its_block_or_function_only_with_the_lock(client, operator, name):

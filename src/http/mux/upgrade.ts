@@ -9,7 +9,6 @@
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { FastifyInstance } from 'fastify'
-import { since } from '../../lockfsm/state/version.ts'
 import type { Caller } from '../../service/auth/authorizer.ts'
 import type { Service } from '../../service/service.ts'
 import type { HttpServer } from '../connections/http-server.ts'
@@ -17,7 +16,7 @@ import type { ConnectionLimit } from '../connections/limit.ts'
 import { pendingResponse } from '../connections/pipelining.ts'
 import type { Hosts } from '../hosts.ts'
 import type { Origins } from '../origins.ts'
-import { apiVersionOf, identify } from '../request.ts'
+import { identify } from '../request.ts'
 import { muxPath, muxProtocol } from '../routes.ts'
 import { MuxConnection } from './connection.ts'
 
@@ -64,8 +63,7 @@ export function acceptUpgrades(
   ): void {
     const connection = new MuxConnection(app, service, { socket, headers, caller })
     opened.add(connection)
-    // An older client may not expect a line that belongs to no call.
-    const hinted = apiVersionOf(headers) >= since.revoke ? service.node.replica?.events.hints.connections : null
+    const hinted = service.node.replica?.events.hints.connections
     hinted?.add(connection)
     socket.once('close', () => {
       opened.delete(connection)

@@ -86,13 +86,12 @@ interface DocumentedOperation {
   readonly responses: Record<string, { readonly content?: Content; readonly headers?: Content }>
 }
 
-const apiVersionHeader = {
+const apiHeader = {
   name: 'Holdfast-Api',
   in: 'header',
   description:
-    'The cluster version whose enum values the client knows; 1 if absent. `mode` and `endedBy` report a newer value as ' +
-    'the closest older one. `actualMode` and `actualEndedBy` always have the real value. From 7 on, grants and ' +
-    'renewals have `renewInMs`. Without this header, a rejected acquire shows no fencing token.',
+    'Marks the caller as a client library, which checks the status of every response; send 7. Without this header, a ' +
+    'rejected acquire shows no fencing token.',
   schema: { type: 'integer', minimum: 1 },
 }
 
@@ -120,7 +119,7 @@ function completeOperation(operation: DocumentedOperation, schemas: NamedSchemas
   const { operationId, tags, requestBody, responses } = operation
   const name = capitalize(operationId)
   if (!['cluster', 'identities', 'operation'].some((tag) => tags.includes(tag)))
-    (operation.parameters ??= []).push({ ...apiVersionHeader }, { ...clusterHeader })
+    (operation.parameters ??= []).push({ ...apiHeader }, { ...clusterHeader })
   for (const parameter of operation.parameters ?? []) {
     parameter.schema = schemas.add(parameter.schema, name)
     if (parameter.in === 'path') parameter.example = parameterExamples[parameter.name]

@@ -5,7 +5,6 @@ import type { ProblemDetails } from '../../api/problem.ts'
 import type { LockName } from '../../base/ids.ts'
 import type { KeyStep } from '../../lockfsm/state/command.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
-import { newestClusterVersion } from '../../lockfsm/state/version.ts'
 import { ownerlessKey } from '../../lockfsm/views/ownerless.ts'
 import type { Priority } from '../../node/commands/submission.ts'
 import type { Input } from '../core/responder.ts'
@@ -36,7 +35,7 @@ export interface KeyDenial {
 }
 
 export function keysInput(locks: readonly LockName[]): Input {
-  return { params: {}, query: {}, body: { locks }, apiVersion: newestClusterVersion }
+  return { params: {}, query: {}, body: { locks } }
 }
 
 export function keyAuth(

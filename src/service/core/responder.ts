@@ -10,8 +10,8 @@ export interface Input<Params = unknown, Query = unknown, Body = unknown> {
   /** Options whose values are strings. */
   readonly query: Query
   readonly body: Body
-  /** The cluster version whose enum values the caller knows. */
-  readonly apiVersion: number
+  /** Whether the caller has sent `Holdfast-Api`, as a client library does. */
+  readonly isFromLibrary?: boolean | undefined
   /** The id of the cluster that the call is meant for. Default: any cluster. */
   readonly cluster?: string | undefined
   /** An alternative to `requestId` in the body. */

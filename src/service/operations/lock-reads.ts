@@ -11,15 +11,7 @@ import { findDeadlocks } from '../../lockfsm/views/deadlocks.ts'
 import { listFolders } from '../../lockfsm/views/folders.ts'
 import { operation } from './operation.ts'
 import { fittingPage } from './pages.ts'
-import {
-  endedByFields,
-  readablePage,
-  showBlockers,
-  showHolders,
-  showMultiLockWaiter,
-  showPauseField,
-  showWaiter,
-} from './views.ts'
+import { readablePage, showBlockers, showHolders, showMultiLockWaiter, showPauseField, showWaiter } from './views.ts'
 
 export const checkToken = operation({
   name: 'checkToken',
@@ -31,9 +23,8 @@ export const checkToken = operation({
   responses: { ok: api.CheckResponse },
   view: (call) => (state) => {
     const grant = { lock: asLockName(call.params.lock), token: asToken(call.body.token) }
-    const { endedBy, holders, ...checked } = views.checkToken(state, grant)
-    const ended = endedBy === undefined ? {} : endedByFields(endedBy, call)
-    return ok({ lock: grant.lock, ...checked, ...ended, holders: showHolders(holders, call) })
+    const { holders, ...checked } = views.checkToken(state, grant)
+    return ok({ lock: grant.lock, ...checked, holders: showHolders(holders) })
   },
 })
 
@@ -58,7 +49,7 @@ export const readLock = operation({
         ...lock,
         queue,
         waitingForSeveral,
-        holders: showHolders(lock.holders, call),
+        holders: showHolders(lock.holders),
         ...showPauseField(lock, call),
         cursor: lockCursorOf(next),
       })
@@ -96,7 +87,7 @@ export const listLocks = operation({
       })
       const shown = locks.map((lock) => ({
         ...lock,
-        holders: showHolders(lock.holders, call),
+        holders: showHolders(lock.holders),
         ...showPauseField(lock, call),
       }))
       return ok({ ...groups, locks: shown, cursor: cursorOf('locks', next) })
@@ -133,7 +124,6 @@ export const readRequest = operation({
     }
     const view = { lock: address.lock, ...request }
     if (request.state === 'waiting') return ok({ ...view, blockedBy: showBlockers(request.blockedBy, call) })
-    const endedBy = 'endedBy' in request ? request.endedBy : null
-    return ok(endedBy === null ? view : { ...view, ...endedByFields(endedBy, call) })
+    return ok(view)
   },
 })

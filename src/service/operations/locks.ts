@@ -15,7 +15,7 @@ import { ok } from '../core/responder.ts'
 import { metadataText, requestAddress, requestIdOf, sessionOrNull } from './inputs.ts'
 import { operation } from './operation.ts'
 import type { Backend, Call } from './operation.ts'
-import { firstRenewalMs, withRenewalTime } from './renewal-times.ts'
+import { firstRenewalMs } from './renewal-times.ts'
 import { resultOf } from './results.ts'
 
 type AcquireCall = Call<unknown, unknown, Static<typeof api.AcquireBody>>
@@ -67,7 +67,7 @@ export const acquireLocks = operation({
     const command = acquireCommand(lock, call)
     return others.length === 0 ? command : { ...command, others: others.map(asLockName) }
   },
-  result: (outcome, call) => (outcome.kind === 'granted' ? ok(grantsBody(outcome, call)) : resultOf(outcome, call)),
+  result: (outcome, call) => (outcome.kind === 'granted' ? ok(grantsBody(outcome)) : resultOf(outcome, call)),
 })
 
 export const renewLock = operation({
@@ -299,10 +299,10 @@ function checkDistinct(names: readonly string[]): void {
 }
 
 /** A retry can arrive after some of the locks were renewed, so the shortest validity is reported. */
-function grantsBody(first: GrantResult, call: Call): object {
+function grantsBody(first: GrantResult): object {
   const { session, requestId, sequence, ttlMs, maxValidForMs, others = [] } = first
   const locks = [first, ...others]
   const validForMs = Math.min(...locks.map((grant) => grant.validForMs))
   const body = { locks, session, requestId, sequence, ttlMs, validForMs, maxValidForMs }
-  return session === null ? withRenewalTime(body, firstRenewalMs(body), call) : body
+  return session === null ? { renewInMs: firstRenewalMs(body), ...body } : body
 }

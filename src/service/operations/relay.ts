@@ -8,7 +8,7 @@ import type { Call, Operation } from './operation.ts'
  * Resolves with the body of its response, or rejects with a ProblemError. A grant counts as delivered.
  */
 export function relay<Body>(
-  { auth, backend, apiVersion }: Call,
+  { auth, backend, isFromLibrary }: Call,
   target: Operation,
   { params = {}, query = {}, body }: Partial<Pick<Input, 'params' | 'query' | 'body'>>,
 ): Promise<Body> {
@@ -25,7 +25,7 @@ export function relay<Body>(
         throw new Error('a relayed call has no stream')
       },
     }
-    backend.run(target, auth.caller, { params, query, body, apiVersion }, responder)
+    backend.run(target, auth.caller, { params, query, body, isFromLibrary }, responder)
   })
 }
 

@@ -1,18 +1,10 @@
 // Tells a client when to renew its lease next. The responding node derives that time from a command's outcome, so it is
 // not replicated state. A renewal is due when two thirds of the TTL are left, which allows for an election and retries.
-import type { Call } from './operation.ts'
-
-/** Callers opt in through `Holdfast-Api`, because a generated client can reject a grant with an unknown field. */
-const apiVersionMin = 7
 
 interface Lease {
   readonly ttlMs: number
   readonly validForMs: number
   readonly maxValidForMs?: number | undefined
-}
-
-export function withRenewalTime(body: object, renewInMs: number, { apiVersion }: Call): object {
-  return apiVersion >= apiVersionMin ? { renewInMs, ...body } : body
 }
 
 /**

@@ -3,7 +3,6 @@ import type { ProblemDetails } from '../../api/problem.ts'
 import { unreachable } from '../../base/assert.ts'
 import { describePause } from '../../base/pause-text.ts'
 import type { EndedBy } from '../../base/enums.ts'
-import { firstClusterVersion } from '../../base/ids.ts'
 import type { RequestId, SessionId } from '../../base/ids.ts'
 import type { NotExecutedCode } from '../../codec/frame.ts'
 import type {
@@ -21,15 +20,15 @@ import { ok } from '../core/responder.ts'
 import type { Result } from '../core/responder.ts'
 import { amountText, limitTable } from '../limits/limit-table.ts'
 import type { Call } from './operation.ts'
-import { firstRenewalMs, nextRenewalMs, withRenewalTime } from './renewal-times.ts'
-import { endedByFields, showHolders, showPause, showPauseField, showRun } from './views.ts'
+import { firstRenewalMs, nextRenewalMs } from './renewal-times.ts'
+import { showHolders, showPause, showPauseField, showRun } from './views.ts'
 
 export function resultOf(outcome: FinalResult, call: Call): Result {
   switch (outcome.kind) {
     case 'granted':
-      return ok(outcome.session === null ? withRenewalTime(outcome, firstRenewalMs(outcome), call) : outcome)
+      return ok(outcome.session === null ? { renewInMs: firstRenewalMs(outcome), ...outcome } : outcome)
     case 'grantRenewed':
-      return ok(withRenewalTime(outcome, nextRenewalMs(outcome), call))
+      return ok({ renewInMs: nextRenewalMs(outcome), ...outcome })
     case 'downgraded':
     case 'proclaimed':
     case 'requestCancelled':
@@ -49,12 +48,10 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
     }
     case 'released':
       return ok(releasedBody(outcome))
-    case 'releasedAll': {
-      const stale = outcome.stale.map((grant) => ({ ...grant, ...endedByFields(grant.endedBy, call) }))
-      return ok({ released: outcome.released, stale })
-    }
+    case 'releasedAll':
+      return ok({ released: outcome.released, stale: outcome.stale })
     case 'sessionOpened': {
-      const body = withRenewalTime(outcome, firstRenewalMs(outcome), call)
+      const body = { renewInMs: firstRenewalMs(outcome), ...outcome }
       return { status: outcome.repeated ? 'ok' : 'created', body }
     }
     case 'stillWaiting':
@@ -63,11 +60,11 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
       return { status: 'waiting', body: { ...outcome, ...showPauseField(outcome, call) } }
     case 'lockRevoked':
     case 'lockBroken':
-      return ok({ ...outcome, holders: showHolders(outcome.holders, call) })
+      return ok({ ...outcome, holders: showHolders(outcome.holders) })
     case 'done':
       return { status: 'empty', body: undefined }
     case 'sessionsRenewed':
-      return ok(renewalsBody(outcome, call))
+      return ok(renewalsBody(outcome))
     case 'detached':
       return { problem: unknownOutcome(outcome.requestId) }
     case 'rejected':
@@ -83,9 +80,9 @@ function releasedBody({ lock, token, repeated, late, givenUp }: ReleaseResult): 
   return repeated === undefined ? { lock, token, released: true } : { lock, token, released: true, repeated }
 }
 
-function renewalsBody({ renewals }: SessionsRenewed, call: Call): object {
+function renewalsBody({ renewals }: SessionsRenewed): object {
   const renewed = renewals.flatMap((renewal) =>
-    'rejection' in renewal ? [] : withRenewalTime(renewal, nextRenewalMs(renewal), call),
+    'rejection' in renewal ? [] : { renewInMs: nextRenewalMs(renewal), ...renewal },
   )
   const rejected = renewals.filter((renewal) => 'rejection' in renewal)
   const gone = rejected.filter(({ rejection }) => rejection !== 'not_owner').map(({ session }) => session)
@@ -157,7 +154,7 @@ export function problemOf(rejection: Rejection, call: Call): ProblemDetails {
     case 'already_released': {
       const { code, requestId, token, endedBy } = rejection
       const detail = `this request was granted with token ${token}, but the grant has ended: ${howItEnded[endedBy]}`
-      return { code, detail, requestId, ...hideTokens({ token }, call), ...endedByFields(endedBy, call) }
+      return { code, detail, requestId, ...hideTokens({ token }, call), endedBy }
     }
     case 'already_done':
     case 'attempts_exhausted':
@@ -191,7 +188,7 @@ export function problemOf(rejection: Rejection, call: Call): ProblemDetails {
     case 'conflict':
       return { code: 'overloaded', detail: 'nothing was done: other clients kept changing these keys' }
     case 'token_stale':
-      return staleToken(rejection, call)
+      return staleToken(rejection)
     case 'quota_exceeded':
       return overQuota(rejection)
     case 'not_owner':
@@ -243,13 +240,15 @@ function unsuitableGrant(
   }
 }
 
-function staleToken(
-  { code, token, endedBy, reason }: Extract<Rejection, { readonly code: 'token_stale' }>,
-  call: Call,
-): ProblemDetails {
+function staleToken({
+  code,
+  token,
+  endedBy,
+  reason,
+}: Extract<Rejection, { readonly code: 'token_stale' }>): ProblemDetails {
   const what = endedBy === 'revoked' ? 'must no longer be used' : 'does not hold this lock'
   const detail = `token ${token} ${what}: ${howItEnded[endedBy]}${inParentheses(reason)}`
-  return { code, detail, token, ...endedByFields(endedBy, call), ...(reason === undefined ? {} : { reason }) }
+  return { code, detail, token, endedBy, ...(reason === undefined ? {} : { reason }) }
 }
 
 function overQuota({
@@ -282,7 +281,7 @@ function notFree(
   const problem = {
     code,
     requestId,
-    holders: showHolders(holders, call).map((holder) => hideTokens(holder, call)),
+    holders: showHolders(holders).map((holder) => hideTokens(holder, call)),
     queueLength,
     ...(lock !== undefined && { lock }),
   }
@@ -318,9 +317,9 @@ function notFree(
  */
 function hideTokens<Fields extends { token: number; fence?: number }>(
   fields: Fields,
-  { apiVersion }: Call,
+  { isFromLibrary = false }: Call,
 ): Fields | Omit<Fields, 'token' | 'fence'> {
-  if (apiVersion > firstClusterVersion) return fields
+  if (isFromLibrary) return fields
   const { token: _token, fence: _fence, ...others } = fields
   return others
 }

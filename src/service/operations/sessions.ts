@@ -15,9 +15,9 @@ import { cursorOf, metadataText, pageLimit, requestIdOf, sequenceAfter } from '.
 import { operation } from './operation.ts'
 import { fittingPage } from './pages.ts'
 import type { Call } from './operation.ts'
-import { nextRenewalMs, withRenewalTime } from './renewal-times.ts'
+import { nextRenewalMs } from './renewal-times.ts'
 import { noSession, notOwner, resultOf } from './results.ts'
-import { modeFields, parseMetadata } from './views.ts'
+import { parseMetadata } from './views.ts'
 
 export const openSession = operation({
   name: 'openSession',
@@ -54,7 +54,7 @@ export const renewSession = operation({
   result: (outcome, call) => {
     const renewal = outcome.kind === 'sessionsRenewed' ? outcome.renewals[0] : undefined
     if (renewal === undefined) return resultOf(outcome, call)
-    if (!('rejection' in renewal)) return ok(withRenewalTime(renewal, nextRenewalMs(renewal), call))
+    if (!('rejection' in renewal)) return ok({ renewInMs: nextRenewalMs(renewal), ...renewal })
     return {
       problem: renewal.rejection === 'not_owner' ? notOwner : noSession(renewal.rejection, renewal.session, renewal),
     }
@@ -153,7 +153,7 @@ function* showSession(state: LockState, id: SessionId, call: Call): Generator<vo
       body ??= { ...facts, metadata: parseMetadata(metadata) }
       lists.append(
         'holds',
-        holds.map(({ lock, token, mode }) => ({ lock, token, ...modeFields(mode, call) })),
+        holds.map(({ lock, token, mode }) => ({ lock, token, mode })),
       )
       lists.append('waits', waits)
     }

@@ -1,13 +1,9 @@
-// Converts records of the lock table into parts of responses, as the caller is able and allowed to see them.
-//
-// An enum value that is newer than the caller's API version is masked as the closest older value. A second field beside
-// each masked field always has the real value.
+// Converts records of the lock table into parts of responses, as the caller is allowed to see them.
 import type { Static } from 'typebox'
 import type { Permissions } from '../../access/permissions.ts'
 import type { Holder } from '../../api/holders.ts'
 import type { Run } from '../../api/jobs.ts'
 import type { Pause } from '../../api/pauses.ts'
-import type { EndedBy, HolderMode, Mode } from '../../base/enums.ts'
 import type { LockName } from '../../base/ids.ts'
 import type { HolderView, PauseField, RunView } from '../../lockfsm/state/outcome.ts'
 import type { PauseView } from '../../lockfsm/state/pauses.ts'
@@ -17,54 +13,16 @@ import type { Cursor, PageItem } from '../../node/events/page.ts'
 import type { PageRequest } from './inputs.ts'
 import type { Call } from './operation.ts'
 
-type EnumValue = HolderMode | EndedBy
-
-const laterValues: Readonly<Partial<Record<EnumValue, { readonly since: number; readonly before: EnumValue }>>> = {
-  resting: { since: 2, before: 'exclusive' },
-  shared: { since: 3, before: 'exclusive' },
-  permits: { since: 3, before: 'exclusive' },
-  broken: { since: 4, before: 'unknown' },
-  max_hold: { since: 4, before: 'expired' },
-  revoked: { since: 5, before: 'broken' },
-}
-
-export function modeFields<Value extends HolderMode>(
-  mode: Value,
-  call: Call,
-): { mode: Value | Mode; actualMode: Value } {
-  return { mode: mask(call.apiVersion, mode), actualMode: mode }
-}
-
-export function endedByFields(endedBy: EndedBy, call: Call): { endedBy: EndedBy; actualEndedBy: EndedBy } {
-  return { endedBy: mask(call.apiVersion, endedBy), actualEndedBy: endedBy }
-}
-
-function mask<Value extends HolderMode>(apiVersion: number, value: Value): Value | Mode
-function mask(apiVersion: number, value: EndedBy): EndedBy
-function mask(apiVersion: number, value: EnumValue): EnumValue
-function mask(apiVersion: number, value: EnumValue): EnumValue {
-  const later = laterValues[value]
-  return later === undefined || apiVersion >= later.since ? value : mask(apiVersion, later.before)
-}
-
 export function parseMetadata(text: string | null): Readonly<Record<string, unknown>> | null {
   return text === null ? null : JSON.parse(text)
 }
 
-export function showHolders(holders: readonly HolderView[], call: Call): Static<typeof Holder>[] {
-  return holders.map((holder) => ({
-    ...holder,
-    ...modeFields(holder.mode, call),
-    metadata: parseMetadata(holder.metadata),
-  }))
+export function showHolders(holders: readonly HolderView[]): Static<typeof Holder>[] {
+  return holders.map((holder) => ({ ...holder, metadata: parseMetadata(holder.metadata) }))
 }
 
 export function showWaiter(wait: WaiterView, call: Call): object {
-  return {
-    ...wait,
-    requestId: call.auth.redactRequestId(wait.requestId, wait.identity),
-    ...modeFields(wait.mode, call),
-  }
+  return { ...wait, requestId: call.auth.redactRequestId(wait.requestId, wait.identity) }
 }
 
 /** A multi-lock request also names other locks than the one that was read. Unreadable ones are omitted. */
@@ -79,7 +37,7 @@ export function showBlockers(blockers: readonly BlockingLock[], call: Call): obj
     .map((blocker) => ({
       ...blocker,
       ...showPauseField(blocker, call),
-      holders: showHolders(blocker.holders, call),
+      holders: showHolders(blocker.holders),
       ahead: blocker.ahead.map((wait) => showWaiter(wait, call)),
     }))
 }
@@ -102,18 +60,17 @@ export function showRun(run: RunView, call: Call): Static<typeof Run> {
     maxAttempts: Math.max(run.maxAttempts, run.attempt),
     ...(requestId !== undefined && { requestId: call.auth.redactRequestId(requestId, run.identity) }),
     startedAt: new Date(startedAt).toISOString(),
-    ...(failures !== undefined && { failures: failures.map((failure) => showFailure(failure, call)) }),
+    ...(failures !== undefined && { failures: failures.map(showFailure) }),
   }
   if (endedAt === undefined || endedBy === undefined) return started
-  return { ...started, endedAt: new Date(endedAt).toISOString(), ...endedByFields(endedBy, call) }
+  return { ...started, endedAt: new Date(endedAt).toISOString(), endedBy }
 }
 
-function showFailure({ attempt, owner, endedAt, endedBy, cause, isCounted }: RunFailure, call: Call) {
-  const ended = { endedAt: new Date(endedAt).toISOString(), ...endedByFields(endedBy, call) }
+function showFailure({ attempt, owner, endedAt, endedBy, cause, isCounted }: RunFailure) {
+  const ended = { endedAt: new Date(endedAt).toISOString(), endedBy }
   return { attempt, owner, ...ended, cause, counted: isCounted }
 }
 
-/** Events are never masked, because every client that can listen knows all their values. */
 export function showEvent(event: PageItem['event']): object {
   if (!('holder' in event)) return event
   const { type, lock, queueLength, endedBy, reason } = event

@@ -197,7 +197,7 @@ export class Cell {
     const [token] = this.#tokens
     if (token === undefined) return assert.equal('never granted', expected)
     await this.rival
-    const endedBy = (await this.operate('check', { token })).body['actualEndedBy']
+    const endedBy = (await this.operate('check', { token })).body['endedBy']
     assert.equal(endedBy === 'session_closed' ? 'released' : endedBy, expected === 'kept' ? 'released' : expected)
   }
 

@@ -1,5 +1,4 @@
 // Generates http-api.md from the OpenAPI document of a node and from recorded examples.
-import { since } from '../../../src/lockfsm/state/version.ts'
 import { anchorOf } from '../../support/docs/links.ts'
 import type { Example, Recording } from './http-examples.ts'
 import { blocks, code, codeBlock, page, sentence, table } from './markdown.ts'
@@ -138,7 +137,6 @@ function formatHeaders(routes: readonly Route[]): string {
   return blocks(
     '## Headers',
     table(['Header', 'In', 'Description'], [...new Map(rows.map((row) => [`${row[0]} ${row[1]}`, row])).values()]),
-    `A client that is written against this page should send \`Holdfast-Api: ${Math.max(...Object.values(since))}\`.`,
   )
 }
 

@@ -6,7 +6,7 @@ import type { Body } from '../../support/http/calling.ts'
 import { listen, open } from '../../support/http/raw-connection.ts'
 
 export const offer =
-  'GET /v1/calls HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\nHoldfast-Api: 2\r\n\r\n'
+  'GET /v1/calls HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\nHoldfast-Api: 7\r\n\r\n'
 
 export interface LineAnswer {
   readonly id?: number
@@ -42,12 +42,12 @@ export class LineClient {
   }
 
   /** Resolves when the protocol is switched. */
-  static async to(t: Test, app: App, key?: string, version = 2): Promise<LineClient> {
+  static async to(t: Test, app: App, key?: string): Promise<LineClient> {
     const socket = await open(await listen(app))
     t.teardown(() => socket.destroy())
     const client = new LineClient(socket)
     const authorization = key === undefined ? '' : `Authorization: Bearer ${key}\r\n`
-    socket.write(offer.replace('Holdfast-Api: 2', `${authorization}Holdfast-Api: ${version}`))
+    socket.write(offer.replace('Holdfast-Api', `${authorization}Holdfast-Api`))
     await client.find(({ leader }) => leader !== undefined)
     return client
   }

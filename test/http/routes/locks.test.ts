@@ -195,7 +195,7 @@ t.test('check says whether a token holds the lock', async (t) => {
   t.match(valid.body, { valid: true, holders: [{ token }] })
   await release(app, 'check', { token })
   const stale = await post(app, lockPath('check', 'check'), { token })
-  t.same(stale.body, { lock: 'check', valid: false, endedBy: 'released', actualEndedBy: 'released', holders: [] })
+  t.same(stale.body, { lock: 'check', valid: false, endedBy: 'released', holders: [] })
 })
 
 t.test('GET of a lock shows its holder and its queue, or that it is free', async (t) => {

@@ -30,7 +30,6 @@ t.test('GET of a request shows whether it is waiting, granted or ended', async (
     session,
     token: granted.body.token,
     endedBy: 'released',
-    actualEndedBy: 'released',
   })
 })
 

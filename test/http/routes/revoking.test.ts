@@ -11,25 +11,18 @@ t.teardown(() => member[Symbol.asyncDispose]())
 const reason = 'it hangs'
 const revoke = (lock: string) => post(app, lockPath(lock, 'revoke'), { reason })
 
-t.test(
-  'a revoked grant still holds its lock, and its renewal fails with a reason that each API version knows',
-  async (t) => {
-    const token = tokenOf(await acquire(app, 'x', { owner: 'billing-7' }))
-    t.match(await revoke('x'), {
-      status: 200,
-      body: { lock: 'x', revoked: 1, endsInMs: Number, holders: [{ token, revoked: true, reason }], sessionCount: 0 },
-    })
-    for (const [version, endedBy] of Object.entries({ 1: 'unknown', 4: 'broken', 5: 'revoked' })) {
-      const headers = { 'holdfast-api': version }
-      const renewed = await ask(app, { method: 'POST', url: lockPath('x', 'renew'), headers, body: { token } })
-      isProblem(t, renewed, 'token_stale', { endedBy, actualEndedBy: 'revoked', reason })
-    }
-    t.match((await post(app, lockPath('x', 'check'), { token })).body, { valid: true, holders: [{ revoked: true }] })
-    t.match((await get(app, '/v1/locks/x/events')).body, { events: [{ type: 'revoked', reason }, { type: 'granted' }] })
-    t.match(await post(app, lockPath('x', 'release'), { token }), { status: 200 })
-    t.match((await revoke('x')).body, { revoked: 0, endsInMs: 0, holders: { length: 0 } })
-  },
-)
+t.test('a revoked grant still holds its lock, and its renewal fails with the reason', async (t) => {
+  const token = tokenOf(await acquire(app, 'x', { owner: 'billing-7' }))
+  t.match(await revoke('x'), {
+    status: 200,
+    body: { lock: 'x', revoked: 1, endsInMs: Number, holders: [{ token, revoked: true, reason }], sessionCount: 0 },
+  })
+  isProblem(t, await post(app, lockPath('x', 'renew'), { token }), 'token_stale', { endedBy: 'revoked', reason })
+  t.match((await post(app, lockPath('x', 'check'), { token })).body, { valid: true, holders: [{ revoked: true }] })
+  t.match((await get(app, '/v1/locks/x/events')).body, { events: [{ type: 'revoked', reason }, { type: 'granted' }] })
+  t.match(await post(app, lockPath('x', 'release'), { token }), { status: 200 })
+  t.match((await revoke('x')).body, { revoked: 0, endsInMs: 0, holders: { length: 0 } })
+})
 
 t.test('both kinds of session renewal report revoked grants and revoked sessions', async (t) => {
   const supporting = String((await post(app, '/v1/sessions', { supportsRevoke: true })).body['session'])
@@ -74,10 +67,10 @@ t.test('revoking a whole session needs the permission to operate on all locks, a
   ])
 })
 
-t.test('a renewal hint goes only to connections of the holder that support version 5', async (t) => {
+t.test('a renewal hint goes only to connections of the holder', async (t) => {
   const { app, as, keys } = await startGuarded(t, { ann: { operate: ['*'] }, bob: { operate: ['*'] } })
-  const hinted = await LineClient.to(t, app, keys.ann, 5)
-  const others = [await LineClient.to(t, app, keys.ann, 4), await LineClient.to(t, app, keys.bob, 5)]
+  const hinted = await LineClient.to(t, app, keys.ann)
+  const others = [await LineClient.to(t, app, keys.bob)]
   const token = tokenOf(await as('ann').lock('acquire', 'a', {}))
   await as('bob').call('POST', '/v1/locks/a/revoke', {})
   t.same(await hinted.find(({ renew }) => renew !== undefined), { renew: { tokens: [token], sessions: [] } })

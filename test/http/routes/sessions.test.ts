@@ -85,7 +85,7 @@ t.test('GET of a session shows its locks and its waits', async (t) => {
     name: 'w',
     ttlMs: 10_000,
     metadata: { zone: 'a' },
-    holds: [{ lock: 'view-held', token, mode: 'exclusive', actualMode: 'exclusive' }],
+    holds: [{ lock: 'view-held', token, mode: 'exclusive' }],
     waits: [{ lock: 'view-awaited', sequence, position: 1, requestId: 'q' }],
   })
   t.ok(Number(expiresInMs) > 8000 && Number(expiresInMs) <= 11_000)

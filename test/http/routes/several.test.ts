@@ -38,7 +38,7 @@ t.test(
       (await ask(app, { method: 'POST', url: '/v1/locks/release', headers, body: { locks, session } })).body,
       {
         released: [{ lock: 'accounts/2', token: token + 2 }],
-        stale: [{ lock: 'first', token: token + 1, endedBy: 'broken', actualEndedBy: 'broken', reason: 'stuck' }],
+        stale: [{ lock: 'first', token: token + 1, endedBy: 'broken', reason: 'stuck' }],
       },
     )
   },

@@ -4,7 +4,7 @@ import t from 'tap'
 import { asNodeId } from '../../../src/base/ids.ts'
 import { newestClusterVersion, oldestServedVersion } from '../../../src/lockfsm/state/version.ts'
 import type { FinalizeCall, FinalizeResult } from '../../../src/node/operators/finalizations.ts'
-import { acquire, ask, eventually, get, isProblem, post, release, tokenOf } from '../../support/http/calling.ts'
+import { acquire, eventually, get, isProblem, post } from '../../support/http/calling.ts'
 import { serveReplica, startOneMember } from '../../support/http/one-member.ts'
 import type { ErrorCode } from '../../../src/api/errors.ts'
 
@@ -82,18 +82,4 @@ t.test('a newly bootstrapped node is ready only with the newest version, unless 
   t.equal(replica?.fitness.obstacle(), null)
   Object.assign(peerVersions, { due: () => newestClusterVersion, isFirstUpgradePending: () => false })
   t.equal(replica?.fitness.obstacle(), null, 'the upgrade of an older cluster leaves its nodes ready')
-})
-
-t.test('an enum value of a newer version is sent only to callers that declare that version', async (t) => {
-  const member = await startOneMember()
-  t.teardown(() => member[Symbol.asyncDispose]())
-  const { app } = member
-  await eventually(async () => ((await get(app, '/v1/cluster')).body['upgrade'] === null ? true : null))
-  await release(app, 'words', { token: tokenOf(await acquire(app, 'words', { minHoldMs: 60_000 })) })
-  const modeFor = async (headers: Readonly<Record<string, string>>) => {
-    const { body } = await ask(app, { method: 'GET', url: '/v1/locks/words', headers })
-    return body['holders']
-  }
-  t.match(await modeFor({ 'holdfast-api': '2' }), [{ mode: 'resting' }])
-  t.match(await modeFor({}), [{ mode: 'exclusive' }], 'a script of 0.1.0')
 })

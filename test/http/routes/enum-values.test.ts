@@ -1,4 +1,4 @@
-// Callers without the header `Holdfast-Api` read masked enum values, with the real value in a second field.
+// A caller without the header `Holdfast-Api`, such as curl, reads the real `mode` and `endedBy` in every response.
 import t from 'tap'
 import { acquire, get, lockPath, openSession, post, tokenOf } from '../../support/http/calling.ts'
 import { startOneMember } from '../../support/http/one-member.ts'
@@ -7,13 +7,13 @@ const member = await startOneMember()
 const { app } = member
 t.teardown(() => member[Symbol.asyncDispose]())
 
-t.test('every masked mode comes with actualMode', async (t) => {
+t.test('every response has the real mode', async (t) => {
   const session = await openSession(app)
   const token = tokenOf(await acquire(app, 'pool', { limit: 2, session }))
   for (const requestId of ['first', 'second'])
     await acquire(app, 'pool', { mode: 'shared', session, requestId, waitMs: 60_000, pollMs: 0 })
-  const holders = [{ mode: 'exclusive', actualMode: 'permits' }]
-  const waiters = [{ mode: 'exclusive', actualMode: 'shared' }]
+  const holders = [{ mode: 'permits' }]
+  const waiters = [{ mode: 'shared' }]
 
   t.match((await acquire(app, 'pool')).body, { code: 'lock_held', holders })
   t.match((await get(app, '/v1/locks/pool')).body, { holders, queue: [...waiters, ...waiters] })
@@ -26,11 +26,11 @@ t.test('every masked mode comes with actualMode', async (t) => {
   t.match((await post(app, lockPath('pool', 'break'), {})).body, { holders })
 })
 
-t.test('every masked endedBy comes with actualEndedBy', async (t) => {
+t.test('every response says how a grant really ended', async (t) => {
   const request = { once: 'today', requestId: 'a-request-that-is-broken' }
   const token = tokenOf(await acquire(app, 'job', request))
   await post(app, lockPath('job', 'break'), {})
-  const ended = { endedBy: 'unknown', actualEndedBy: 'broken' }
+  const ended = { endedBy: 'broken' }
 
   t.match((await acquire(app, 'job', request)).body, { code: 'already_released', ...ended })
   t.match((await post(app, lockPath('job', 'renew'), { token })).body, { code: 'token_stale', ...ended })
