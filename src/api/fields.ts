@@ -10,10 +10,9 @@ export const idRule = '1 to 128 letters, digits or `._:-`, all in ASCII'
 
 export const LockName = formatted('lock-name', { description: formatRule('lock-name') })
 export const LockNameInBody = formatted('lock-name', { description: `${lockNameLimits}; not percent-encoded` })
-/** It is optional, so that a generated client also accepts the response of a node before 1.0.0. */
-export const NameInPath = Type.Optional(
-  Type.String({ description: 'the name in the path, as the node decoded it; compare it with the requested name' }),
-)
+export const NameInPath = Type.String({
+  description: 'the name in the path, as the node decoded it; compare it with the requested name',
+})
 export const SessionId = Type.String({
   pattern: idPattern,
   description: 'the session id returned when the session was opened',

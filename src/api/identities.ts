@@ -68,12 +68,12 @@ const IssuerChange = Type.Object(
 )
 const Consequences = Type.Object(
   { identities: Type.Array(IdentityChange), issuers: Type.Array(IssuerChange) },
-  { title: 'Consequences', description: 'the effect of the change on callers; absent before release 0.6.0' },
+  { title: 'Consequences', description: 'the effect of the change on callers' },
 )
 const change = {
   revision: Revision,
   changed: Type.Object({ identities: Names, issuers: Names }, { description: 'what was added, changed or deleted' }),
-  consequences: Type.Optional(Consequences),
+  consequences: Consequences,
   warnings: Warnings,
 }
 
@@ -83,9 +83,7 @@ export const IdentitiesView = Type.Object({
   revision: Revision,
   identities: Identities,
   issuers: Issuers,
-  lastUsed: Type.Optional(
-    byName('for each key id, when the key was last used, to within about a minute; absent before cluster version 7'),
-  ),
+  lastUsed: Type.Optional(byName('for each key id, when the key was last used, to within about a minute')),
 })
 
 export const ApplyIdentitiesBody = Type.Object(

@@ -122,7 +122,7 @@ const ScheduleExpression = Type.Object(
   {
     ...closed,
     title: 'ScheduleExpression',
-    description: 'a schedule as a scheduler announced it, stored as text; needs cluster version 9',
+    description: 'a schedule as a scheduler announced it, stored as text',
   },
 )
 
@@ -136,7 +136,7 @@ const Schedule = Type.Object(
     expression: Type.Optional(orNull(ScheduleExpression)),
     previousExpression: Type.Optional(orNull(ScheduleExpression)),
   },
-  { title: 'Schedule', description: 'the schedule of a job; null if it has none, and absent before cluster version 6' },
+  { title: 'Schedule', description: 'the schedule of a job; null if it has none' },
 )
 
 const jobFacts = {

@@ -49,14 +49,14 @@ export const partitionStates = [
 ] as const
 export type PartitionState = (typeof partitionStates)[number]
 
-/** What a member publishes about itself. Release 0.3.0 publishes and reads only the first three fields. */
+/** What a member publishes about itself. */
 export type MemberRecord = {
   /** The length of the member's list. */
   readonly partitions: number
   /** A hash of the list, which can be too long to publish. */
   readonly digest: string
   readonly maxPartitions: number | undefined
-  /** Undefined for a worker of release 0.3.0. */
+  /** Undefined if the record has no known status. Such a member gets no partitions. */
   readonly status: MemberStatus | undefined
   /** The latest roll call that the member has answered. */
   readonly round: number

@@ -30,13 +30,7 @@ export function useLocks(wanted, limit = pageSize) {
     }
     return { locks, cursor }
   }
-  // During a rolling upgrade, a load balancer may route the request to an older release, which rejects `campaigns`.
-  const loadFromAnyNode = (/** @type {import('./live.js').Read} */ read) =>
-    load(read, wanted).catch((failure) => {
-      if (failure.code !== 'invalid_request' || wanted['only'] !== 'campaigns') throw failure
-      return load(read, { ...wanted, only: 'elections' })
-    })
-  return useLive(loadFromAnyNode, [wanted])
+  return useLive((read) => load(read, wanted), [wanted])
 }
 
 /** @param {{ prefix: string | null }} props */

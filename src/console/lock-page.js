@@ -149,7 +149,7 @@ function Revoke({ path, lock, holder, onClose }) {
       that ignores the loss can still overlap with the next holder, and needs a guard.
     </p>
     ${next && html`<p><b>${ownerName(next)}</b> is next in the queue.</p>`}
-    ${holder.session && html`<p>If the holder uses an older client, all locks of its session are revoked.</p>`}
+    ${holder.session && html`<p>If the holder's client cannot give up a single lock, all locks of its session are revoked.</p>`}
   <//>`
 }
 

@@ -39,16 +39,8 @@ const pages = [
   { page: 'session', view: SessionPage, entry: 'Sessions', locks: byPrefix },
 ]
 
-/**
- * During a rolling upgrade, a load balancer may route the request to an older release, which rejects `details`.
- * @param {import('./live.js').Read} read
- */
-function readCluster(read) {
-  return read('v1/cluster', { details: 'true' }).catch((failure) => {
-    if (failure.code !== 'invalid_request') throw failure
-    return read('v1/cluster')
-  })
-}
+/** @param {import('./live.js').Read} read */
+const readCluster = (read) => read('v1/cluster', { details: 'true' })
 
 function Console() {
   const [key, setKey] = useState(storedKey())

@@ -1,8 +1,8 @@
 // Serves the files of the web console from src/console, and the bundle of its packages. The page refers to its files and
 // to the API by relative URLs, so it also works under a path prefix of a proxy.
 //
-// Release 0.1.0 responded to `/` with 404, and some proxies use that path as a health check. So only requests that
-// accept HTML get the page.
+// Some proxies use `/` as a health check, which a page that is always there would pass even on a node that is not ready.
+// So only requests that accept HTML get the page, and all others a 404.
 import { readdirSync, readFileSync } from 'node:fs'
 import type { FastifyInstance } from 'fastify'
 import { packageFile } from '../base/package-files.ts'

@@ -138,7 +138,7 @@ t.test('ls warns about names that differ only in whitespace or Unicode normaliza
 })
 
 t.test('watch prints every change of the holder until it is interrupted', async (t) => {
-  const watch = start(t, ['watch', 'watched', '--interval', '100ms'], here)
+  const watch = start(t, ['watch', 'watched'], here)
   await watch.waitForOutput(/Z {2}free\n/)
   const token = tokenIn(
     await callCluster(lockUrl(url, 'watched', 'acquire'), { body: { owner: 'me', ttlMs: 600_000 } }),
@@ -163,7 +163,7 @@ t.test('watch --prefix prints the events of all matching locks, including procla
 })
 
 t.test('elect runs the command while it is leader, and watchers see the value of the leader', async (t) => {
-  const watch = start(t, ['elect', 'boss', '--every', '100ms'], here)
+  const watch = start(t, ['elect', 'boss'], here)
   await watch.waitForOutput('no leader')
   const script = 'echo in office $HOLDFAST_TOKEN; read line; exit 4'
   const first = start(t, ['elect', 'boss', '--value', 'http://one', '--', 'bash', '-c', 'echo one; sleep 1000'], here)

@@ -12,15 +12,12 @@ const holder = {
   metadata: null,
 } as const
 
-t.test(
-  'a holder is shown as alive, silent or time-limited, and has no state if an older cluster reports none',
-  async (t) => {
-    t.equal(holderState({ ...holder, alive: true, silentMs: 2_000 }), 'alive, renewed 2.0s ago')
-    t.equal(holderState({ ...holder, alive: true, silentMs: 2_000, endsInMs: 40_000 }), 'alive, ends within 40s')
-    t.equal(holderState({ ...holder, alive: false, silentMs: 20_000 }), 'not renewed for 20s, expires in 10s')
-    t.equal(holderState(holder), null)
-  },
-)
+t.test('a holder is shown as alive, silent or time-limited, and has no state if the node reports none', async (t) => {
+  t.equal(holderState({ ...holder, alive: true, silentMs: 2_000 }), 'alive, renewed 2.0s ago')
+  t.equal(holderState({ ...holder, alive: true, silentMs: 2_000, endsInMs: 40_000 }), 'alive, ends within 40s')
+  t.equal(holderState({ ...holder, alive: false, silentMs: 20_000 }), 'not renewed for 20s, expires in 10s')
+  t.equal(holderState(holder), null)
+})
 
 t.test('show prints what each waiter waits for, and for how long', async (t) => {
   const waiter = { position: 1, sequence: 8, session: null, owner: 'deploy', waitedMs: 12_000, waitEndsInMs: 48_000 }

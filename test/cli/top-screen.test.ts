@@ -93,9 +93,8 @@ t.test('top shows the first pauses, and why a free lock is not granted', async (
     endsAt: null,
     endsInMs: null,
   }))
-  // A node of release 0.5.0 sends only `pause`.
   const locks: LockSummary[] = [
-    { ...lock('a', { queueLength: 2 }), pause: pauses[0] },
+    { ...lock('a', { queueLength: 2 }), withheldBy: 'pause', pause: pauses[0] },
     { ...lock('x', { queueLength: 1 }), withheldBy: 'quarantine' },
   ]
   const screen = text(snapshot({ pauses, locks }))

@@ -17,78 +17,76 @@ const at = (time: string): number => Date.parse(`2029-01-0${days.indexOf(time.sl
 const runAt = (time: string): string => runNameOf(at(time))
 
 /** A job that has run on this schedule since the start of the week. Its list of executed runs starts now. */
-function jobWith(cron: string, { until, version = 9 }: { until: string; version?: number }): DeployedJob {
-  const job = new DeployedJob({ now: at('Mon 00:00'), version })
+function jobWith(cron: string, { until }: { until: string }): DeployedJob {
+  const job = new DeployedJob({ now: at('Mon 00:00') })
   job.add(cron)
   job.runUntil(at(until))
   job.executed.length = 0
   return job
 }
 
-for (const version of [8, 9]) {
-  t.test(`a move from 02:00 to 02:30 does not repeat the day, in version ${version}`, async (t) => {
-    const job = jobWith('0 2 * * *', { until: 'Mon 02:10', version })
-    t.equal(job.deploy('30 2 * * *')[0], at('Tue 02:30'))
-    job.runUntil(at('Tue 12:00'))
-    t.same(job.executed, [at('Tue 02:30')])
-    t.same(job.takeWarnings(), [{ kind: 'substituted', run: runAt('Mon 02:30'), standIn: runAt('Mon 02:00') }])
-  })
+t.test('a move from 02:00 to 02:30 does not repeat the day', async (t) => {
+  const job = jobWith('0 2 * * *', { until: 'Mon 02:10' })
+  t.equal(job.deploy('30 2 * * *')[0], at('Tue 02:30'))
+  job.runUntil(at('Tue 12:00'))
+  t.same(job.executed, [at('Tue 02:30')])
+  t.same(job.takeWarnings(), [{ kind: 'substituted', run: runAt('Mon 02:30'), standIn: runAt('Mon 02:00') }])
+})
 
-  t.test(`a move from 02:30 to 02:00 does not lose the day, in version ${version}`, async (t) => {
-    const job = jobWith('30 2 * * *', { until: 'Tue 02:10', version })
-    job.deploy('0 2 * * *')
-    t.same(job.executed, [at('Tue 02:00')])
-    t.same(job.takeWarnings(), [{ kind: 'moved', run: runAt('Tue 02:00'), dueAt: at('Tue 02:30') }])
-  })
+t.test('a move from 02:30 to 02:00 does not lose the day', async (t) => {
+  const job = jobWith('30 2 * * *', { until: 'Tue 02:10' })
+  job.deploy('0 2 * * *')
+  t.same(job.executed, [at('Tue 02:00')])
+  t.same(job.takeWarnings(), [{ kind: 'moved', run: runAt('Tue 02:00'), dueAt: at('Tue 02:30') }])
+})
 
-  t.test(`with a catch-up time of 0, a moved run is reported instead of executed, in version ${version}`, async (t) => {
-    for (const start of ['Tue 12:00', 'Tue 13:00:10']) {
-      const job = jobWith('0 13 * * *', { until: 'Tue 12:00', version })
-      job.now = at(start)
-      job.deploy('0 2 * * *', { catchUpMs: 0 })
-      t.same([job.executed, job.takeWarnings()], [[], [{ kind: 'dropped', dueAt: at('Tue 13:00') }]], start)
-    }
-  })
+t.test('with a catch-up time of 0, a moved run is reported instead of executed', async (t) => {
+  for (const start of ['Tue 12:00', 'Tue 13:00:10']) {
+    const job = jobWith('0 13 * * *', { until: 'Tue 12:00' })
+    job.now = at(start)
+    job.deploy('0 2 * * *', { catchUpMs: 0 })
+    t.same([job.executed, job.takeWarnings()], [[], [{ kind: 'dropped', dueAt: at('Tue 13:00') }]], start)
+  }
+})
 
-  t.test(`the catch-up time of a moved run counts from its old time, in version ${version}`, async (t) => {
-    const deployAt = (start: string, settings: Partial<Plan>) => {
-      const job = jobWith('0 5 * * *', { until: 'Tue 04:59', version })
-      job.now = at(start)
-      job.deploy('0 2 * * *', settings)
-      return [job.executed, job.takeWarnings().map(({ kind }) => kind)]
-    }
-    t.same(deployAt('Tue 05:00:10', {}), [[at('Tue 02:00')], ['moved']])
-    t.same(deployAt('Tue 05:02', { catchUpMs: 60 * minuteMs }), [[at('Tue 02:00')], ['moved']])
-    t.same(deployAt('Tue 06:02', { catchUpMs: 60 * minuteMs }), [[], ['dropped']])
-  })
+t.test('the catch-up time of a moved run counts from its old time', async (t) => {
+  const deployAt = (start: string, settings: Partial<Plan>) => {
+    const job = jobWith('0 5 * * *', { until: 'Tue 04:59' })
+    job.now = at(start)
+    job.deploy('0 2 * * *', settings)
+    return [job.executed, job.takeWarnings().map(({ kind }) => kind)]
+  }
+  t.same(deployAt('Tue 05:00:10', {}), [[at('Tue 02:00')], ['moved']])
+  t.same(deployAt('Tue 05:02', { catchUpMs: 60 * minuteMs }), [[at('Tue 02:00')], ['moved']])
+  t.same(deployAt('Tue 06:02', { catchUpMs: 60 * minuteMs }), [[], ['dropped']])
+})
 
-  t.test(`yesterday's run of a weekday job does not replace a weekly run, in version ${version}`, async (t) => {
-    const job = jobWith('0 2 * * MON-FRI', { until: 'Fri 12:00', version })
-    job.deploy('0 2 * * SAT')
-    job.runUntil(at('Sun 12:00'))
-    t.same([job.executed, job.takeWarnings()], [[at('Sat 02:00')], []])
-  })
+t.test("yesterday's run of a weekday job does not replace a weekly run", async (t) => {
+  const job = jobWith('0 2 * * MON-FRI', { until: 'Fri 12:00' })
+  job.deploy('0 2 * * SAT')
+  job.runUntil(at('Sun 12:00'))
+  t.same([job.executed, job.takeWarnings()], [[at('Sat 02:00')], []])
+})
 
-  t.test(`a due time that passes during a deployment is reported once, in version ${version}`, async (t) => {
-    const job = jobWith('30 2 * * *', { until: 'Tue 02:00', version })
-    job.now = at('Tue 03:00')
-    job.deploy('0 2 * * *')
-    t.same(job.takeWarnings(), [{ kind: 'dropped', dueAt: at('Tue 02:30') }])
-    job.add('0 2 * * *')
-    job.runUntil(at('Tue 04:00'))
-    t.same([job.isOverdue, job.executed, job.takeWarnings()], [false, [], []])
-  })
+t.test('a due time that passes during a deployment is reported once', async (t) => {
+  const job = jobWith('30 2 * * *', { until: 'Tue 02:00' })
+  job.now = at('Tue 03:00')
+  job.deploy('0 2 * * *')
+  t.same(job.takeWarnings(), [{ kind: 'dropped', dueAt: at('Tue 02:30') }])
+  job.add('0 2 * * *')
+  job.runUntil(at('Tue 04:00'))
+  t.same([job.isOverdue, job.executed, job.takeWarnings()], [false, [], []])
+})
 
-  t.test(`two schedules that stay deployed both run, even after restarts, in version ${version}`, async (t) => {
-    const job = jobWith('0 2 * * *', { until: 'Mon 01:00', version })
-    job.add('30 2 * * *')
-    job.runUntil(at('Wed 02:10'))
-    job.deploy('0 2 * * *')
-    job.add('30 2 * * *')
-    job.runUntil(at('Wed 12:00'))
-    t.same(job.executed, ['Mon 02:00', 'Tue 02:00', 'Tue 02:30', 'Wed 02:00', 'Wed 02:30'].map(at))
-  })
-}
+t.test('two schedules that stay deployed both run, even after restarts', async (t) => {
+  const job = jobWith('0 2 * * *', { until: 'Mon 01:00' })
+  job.add('30 2 * * *')
+  job.runUntil(at('Wed 02:10'))
+  job.deploy('0 2 * * *')
+  job.add('30 2 * * *')
+  job.runUntil(at('Wed 12:00'))
+  t.same(job.executed, ['Mon 02:00', 'Tue 02:00', 'Tue 02:30', 'Wed 02:00', 'Wed 02:30'].map(at))
+})
 
 t.test('a moved run is not caught up after its start deadline, or for a job that has never run', async (t) => {
   const late = jobWith('30 2 * * *', { until: 'Tue 02:10' })
@@ -132,7 +130,7 @@ t.test('a stored expression is evaluated in its own time zone', async (t) => {
 
 t.test('the time zone of a stored interval has no effect', async (t) => {
   for (const timeZone of ['UTC', 'Europe/Berlin']) {
-    const job = new DeployedJob({ now: at('Mon 00:00'), version: 9 })
+    const job = new DeployedJob({ now: at('Mon 00:00') })
     job.add('@every 12h', { expression: { cron: ' @every 12h', timeZone } })
     job.runUntil(at('Tue 12:10'))
     // Both schedules have midnight, so without the old expression, the run at noon could be a manual run.
@@ -199,12 +197,6 @@ t.test('it makes no difference whether the last scheduler ended before it announ
   }
 })
 
-t.test('below version 9, a scheduler remembers no disagreement, so that older nodes accept its cursor', async (t) => {
-  const job = jobWith('0 2 * * *', { until: 'Mon 12:00', version: 8 })
-  job.add('0 3 * * *')
-  t.equal(job.schedulers[1]?.progress.disagreement, null)
-})
-
 /** A schedule with a fixed period, whose times the property can compute by itself. */
 interface Grid {
   readonly periodMs: number
@@ -225,7 +217,6 @@ const grids = fc.record({
 })
 const percent = fc.nat(99)
 const changes = fc.record({
-  version: fc.constantFrom(5, 8, 9),
   old: grids,
   changed: grids,
   oldRuns: fc.integer({ min: 1, max: 4 }),
@@ -237,20 +228,19 @@ const changes = fc.record({
 type Change = typeof changes extends fc.Arbitrary<infer Value> ? Value : never
 
 /** Plays a change, checks it against the manual's rule, and returns the kinds of its warnings. */
-function play({ version, old, changed, oldRuns, deployedAt, starts }: Change): readonly string[] {
-  const job = new DeployedJob({ now: at('Mon 00:00'), version, parse: parseGrid })
+function play({ old, changed, oldRuns, deployedAt, starts }: Change): readonly string[] {
+  const job = new DeployedJob({ now: at('Mon 00:00'), parse: parseGrid })
   job.add(JSON.stringify(old))
   const lastOld = timeAfter(old, job.now) + (oldRuns - 1) * old.periodMs
   job.runUntil(lastOld + (deployedAt * old.periodMs) / 100)
-  const oldTimes = job.executed.splice(0)
+  job.executed.splice(0)
 
   const first = timeAfter(changed, job.now)
   const previous = first - changed.periodMs
   const nextOld = lastOld + old.periodMs
   const halfMs = Math.min(old.periodMs, changed.periodMs) / 2
-  const isOldKnown = version >= 9 || (!oldTimes.includes(previous) && (version >= 6 || oldRuns > 1))
-  const isSubstituted = isOldKnown && first - lastOld < halfMs
-  const isMoved = version >= 6 && previous > lastOld && nextOld - previous < halfMs
+  const isSubstituted = first - lastOld < halfMs
+  const isMoved = previous > lastOld && nextOld - previous < halfMs
   const mayCatchUp = job.now - previous <= 30_000
   const expected = [0, 1, 2].map((index) => first + (index + Number(isSubstituted)) * changed.periodMs)
 

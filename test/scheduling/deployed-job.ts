@@ -1,11 +1,11 @@
 // A job whose schedulers follow the pure rules, and whose work takes no time. The lock table stores its announcements.
 import assert from 'node:assert/strict'
-import { asClusterVersion, asLockName } from '../../src/base/ids.ts'
+import { asLockName } from '../../src/base/ids.ts'
 import type { ScheduleExpression } from '../../src/base/schedule-expression.ts'
 import { createStoredParser } from '../../src/client/jobs/timetable.ts'
 import { announceSchedule } from '../../src/lockfsm/rules/schedules.ts'
 import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
-import { since } from '../../src/lockfsm/state/version.ts'
+import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
 import { isOverdue, viewJob } from '../../src/lockfsm/views/jobs.ts'
 import { closeRun, decide, initialProgress, upcomingStarts } from '../../src/scheduling/jobs/decision.ts'
 import type { Progress } from '../../src/scheduling/jobs/decision.ts'
@@ -34,9 +34,9 @@ export class DeployedJob {
   readonly #state = createState(defaultLimits)
   readonly #parse: Plan['parse']
 
-  constructor({ now, version, parse = createStoredParser() }: { now: number; version: number; parse?: Plan['parse'] }) {
+  constructor({ now, parse = createStoredParser() }: { now: number; parse?: Plan['parse'] }) {
     this.now = now
-    this.#state.version = asClusterVersion(version)
+    this.#state.version = newestClusterVersion
     this.#parse = parse
   }
 
@@ -113,11 +113,9 @@ export class DeployedJob {
   }
 
   #schedule(): History['schedule'] {
-    const { version } = this.#state
     const { schedule } = viewJob(this.#state, lock)
-    if (version < since.schedules) return undefined
     if (schedule === null) return null
     const dueAt = new Date(schedule.dueAt).toISOString()
-    return version < since.scheduleExpressions ? { dueAt, requested: [] } : { ...schedule, dueAt }
+    return { ...schedule, dueAt }
   }
 }

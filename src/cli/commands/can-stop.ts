@@ -3,8 +3,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { isCount, descriptionOf, isHoldfastError, isString, shapeOf, showsLackOf } from '../../client/internal.ts'
-import type { Checked, Operations } from '../../client/internal.ts'
+import { isCount, descriptionOf, isHoldfastError, isString, shapeOf } from '../../client/internal.ts'
+import type { Checked } from '../../client/internal.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { Failure, failureOf } from '../common/failures.ts'
@@ -83,30 +83,16 @@ function checkCertificates(result: SafeStop, nodes: readonly NodeStatus[]): Safe
 
 async function askCluster(cluster: Cluster, id: string): Promise<SafeStop | Failure> {
   try {
-    return await cluster
-      .get(`/v1/cluster/members/${encodeURIComponent(id)}/can-stop`, { check: isSafeStop, otherwise: 'refused' })
-      .catch((error: unknown) => {
-        if (showsLackOf('canStop', error)) return checkConnections(cluster.operations, id)
-        throw error
-      })
+    return await cluster.get(`/v1/cluster/members/${encodeURIComponent(id)}/can-stop`, {
+      check: isSafeStop,
+      otherwise: 'refused',
+    })
   } catch (error) {
     if (isHoldfastError(error) && error.code === 'majority_at_risk') return unsafe(descriptionOf(error), error)
     const failure = failureOf(error)
     if (failure.ending === 'unreachable') return failure
     throw failure
   }
-}
-
-/** The first upgrade from an older release needs a check too. Such a node only reports which members it reaches. */
-async function checkConnections(operations: Operations, id: string): Promise<SafeStop | Failure> {
-  const { self, leader, members } = await operations.cluster()
-  const ids = members.map((member) => member.id)
-  if (!ids.includes(id)) throw new Failure('refused', printable(`${id} is not one of the members: ${ids.join(', ')}`))
-  if (leader === null) return unsafe(`${self} knows no leader`)
-  const voters = members.filter(({ learner }) => learner !== true)
-  const remaining = voters.filter((voter) => voter.id !== id && voter.reachable).length
-  if (2 * remaining > voters.length) return { member: id, voters: voters.length, remaining }
-  return unsafe(`without ${id}, only ${remaining} of ${voters.length} voters would be available, which is not a quorum`)
 }
 
 function unsafe(why: string, cause?: unknown): Failure {

@@ -113,10 +113,7 @@ export function addFinalizeUpgrade(program: Command): void {
   withCluster(command, async (cluster, flags: FinalizeFlags) => {
     await requireOneCluster(cluster)
     const body = flags.without === undefined ? {} : { without: flags.without }
-    const response = await cluster.post('/v1/cluster/finalize-upgrade', body, {
-      check: isAnything,
-      feature: 'finalizeUpgrade',
-    })
+    const response = await cluster.post('/v1/cluster/finalize-upgrade', body, { check: isAnything })
     cluster.output.result(response, () => [versionLine(response)])
   })
 }

@@ -17,7 +17,6 @@ import {
   lingerOption,
   ownerOption,
   plainText,
-  pollOption,
   rejectFlags,
   ttlOption,
   withExamples,
@@ -40,7 +39,6 @@ interface ElectFlags extends ConnectionFlags {
   readonly forwardReload: boolean
   readonly owner?: string
   readonly value?: string
-  readonly interval: number
 }
 
 interface Term {
@@ -65,7 +63,6 @@ export function addElect(program: Command): void {
     .addOption(forwardReloadOption())
     .addOption(ownerOption())
     .addOption(new Option('--value <text>', 'value to publish while leader, such as an address').argParser(plainText))
-    .addOption(pollOption())
   command.addHelpText('after', details)
   withCluster(command, async (cluster, name: string, words: readonly string[], flags: ElectFlags) => {
     const isWatching = words.length === 0 && !process.argv.includes('--')
@@ -77,7 +74,6 @@ export function addElect(program: Command): void {
       )
       return watchHolder(cluster, name, flags, { held: 'leader', free: 'no leader' })
     }
-    rejectFlags(command, ['--interval'], 'with a command')
     return elect(cluster, name, commandAfterDashes(words), flags)
   })
 }
@@ -129,7 +125,7 @@ async function elect(cluster: Cluster, name: string, command: readonly string[],
     serve: async (term) => {
       prepared = null
       output.remark(`elected leader of ${name}, token ${term.lock.token}`)
-      const end = await runUnderLock({ ...term, callerReleases: false, signals, output })
+      const end = await runUnderLock({ ...term, signals, output })
       if (end.kind === 'ended') code = end.code
       else if (end.hasSurvivors)
         throw new Failure('lost', `lost leadership of ${name}, but the command could not be stopped`)

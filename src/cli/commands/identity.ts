@@ -32,7 +32,7 @@ const names = listOf(isString)
 const change = {
   revision: isCount,
   changed: shapeOf({ identities: names, issuers: names }),
-  consequences: orAbsent(isConsequences),
+  consequences: isConsequences,
   warnings: names,
 }
 const isChange = shapeOf(change)
@@ -203,18 +203,10 @@ async function endCredentials(cluster: Cluster, given: string, how: 'revoke' | '
 }
 
 function changeLines(
-  { revision, changed, consequences }: Checked<typeof isChange>,
+  { revision, consequences }: Checked<typeof isChange>,
   { isDryRun }: { readonly isDryRun: boolean },
 ): readonly string[] {
-  // A node of 0.5.0 reports only the names.
-  const verb = isDryRun ? 'would add, change or delete' : 'added, changed or deleted'
-  const lines =
-    consequences === undefined
-      ? [
-          ...changed.identities.map((name) => `${verb} the identity ${name}`),
-          ...changed.issuers.map((name) => `${verb} the issuer ${name}`),
-        ]
-      : consequenceLines(consequences, { isDryRun })
+  const lines = consequenceLines(consequences, { isDryRun })
   return [...lines, `${lines.length === 0 ? 'nothing differs; ' : ''}the revision is ${revision}`]
 }
 

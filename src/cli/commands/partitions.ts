@@ -96,7 +96,7 @@ export function addRetireGroup(program: Command): void {
 
 function groupLines(group: GroupStatus, limit: number): readonly string[] {
   const { partitionCount, paused = 0, workers, partitions } = group
-  const running = `${countRunning(group)} of ${partitionCount} partitions are running`
+  const running = `${group.running} of ${partitionCount} partitions are running`
   const unnamed = partitionCount - partitions.length
   const workerRows = workers.map((worker) => [
     ownerText(worker),
@@ -127,14 +127,6 @@ function groupLines(group: GroupStatus, limit: number): readonly string[] {
     ...(unnamed > 0 ? [`and ${unnamed} unassigned, whose names only the workers know`] : []),
     ...failureLines(group, limit),
   ]
-}
-
-/** Nodes before release 0.6.0 send no such count, and hide the state of a paused partition. */
-function countRunning({ running, partitionCount, notRunning, paused = 0, partitions }: GroupStatus): number {
-  const held = partitions.filter(
-    ({ state, holder, cause }) => state === 'paused' && holder !== null && cause === undefined,
-  )
-  return running ?? partitionCount - notRunning - paused + held.length
 }
 
 function stateText(partition: Omit<GroupStatus['partitions'][number], 'partition' | 'holder'>): string {

@@ -259,9 +259,7 @@ async function runLocked({ client, name, flags, prepared, signals, output }: Run
   const runNow = async (lock: UnderLockOptions['lock']): Promise<RunResult> => {
     remarks[Symbol.dispose]()
     const grantedAt = performance.now()
-    // Clusters that support `--once` or multi-locks enforce the minimum hold themselves, so we can release right away.
-    const callerReleases = minHoldMs > 0 && flags.once === undefined && flags.also === undefined
-    const end = await runUnderLock({ lock, callerReleases, prepared, signals, output })
+    const end = await runUnderLock({ lock, prepared, signals, output })
     if (end.kind === 'ended') return end
     // The command is stopped a grace period plus a margin before `--max-hold`, so it may exit before the loss is
     // reported.
@@ -270,17 +268,7 @@ async function runLocked({ client, name, flags, prepared, signals, output }: Run
   }
   if (flags.also !== undefined)
     return await runNow(asOneLock(await client.acquireAll([name, ...flags.also], { ...acquireOptions, minHoldMs })))
-  if (minHoldMs === 0) return await runNow(await client.acquire(name, acquireOptions))
-  const seen: { end: RunResult | null } = { end: null }
-  try {
-    await client.withLock(name, { ...acquireOptions, minHoldMs }, async ({ lock }) => {
-      seen.end = await runNow(lock)
-    })
-  } catch (error) {
-    // Ignore lock errors that occur after the command has ended: they do not change its result.
-    if (seen.end === null) throw error
-  }
-  return seen.end ?? { kind: 'lost' }
+  return await runNow(await client.acquire(name, { ...acquireOptions, minHoldMs }))
 }
 
 function lossOf(reason: unknown, isOverdue: boolean): RunResult {

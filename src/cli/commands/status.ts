@@ -4,7 +4,7 @@
 import { bytesText, printable, tableLines } from '../output/table.ts'
 import type { Command } from 'commander'
 import { describePause } from '../../base/pause-text.ts'
-import { features, isRecord, isString } from '../../client/internal.ts'
+import { isRecord, isString } from '../../client/internal.ts'
 import type { Environment, Pause } from '../../client/internal.ts'
 import { durationText } from '../output/durations.ts'
 import { expiryRemarks } from '../common/certificate-expiry.ts'
@@ -183,26 +183,7 @@ function upgradeRemark(nodes: readonly NodeStatus[]): string | null {
 }
 
 function accessRemarks(nodes: readonly NodeStatus[]): readonly string[] {
-  const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
-  const denials = groupByMessage(
+  return groupByMessage(
     nodes.flatMap((node) => (node.kind === 'silent' && node.detail ? [[node.url, node.detail]] : [])),
-  )
-  const lacksOwners = views.some(
-    ({ access, leader, version = 1 }) =>
-      access?.mode === 'require' && leader !== null && version < features.owners.needs.version,
-  )
-  const willClose =
-    views.some(({ access }) => access?.mode === 'require') &&
-    views.some(({ access, upgrade }) => upgrade && access?.mode === 'open')
-  return [
-    ...denials,
-    ...(willClose
-      ? ['once the upgrade is finalized, a node without an access file serves no clients unless it has --access open']
-      : []),
-    ...(lacksOwners
-      ? [
-          'lock ownership is not enforced until the upgrade is finalized, so one identity can release the locks of another',
-        ]
-      : []),
-  ].map(printable)
+  ).map(printable)
 }

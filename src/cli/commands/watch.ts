@@ -6,7 +6,7 @@ import type { Holder, WatchTarget, WatchEvent } from '../../client/internal.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { failureOf } from '../common/failures.ts'
-import { pollOption, withExamples } from '../common/flags.ts'
+import { withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { ownerText } from '../output/lock-tables.ts'
 import type { Output } from '../output/output.ts'
@@ -14,7 +14,6 @@ import { SignalHandler } from '../supervise/signals.ts'
 import { printable } from '../output/table.ts'
 
 interface WatchFlags extends ConnectionFlags {
-  readonly interval: number
   readonly events?: true
   readonly prefix?: true
   readonly state?: boolean
@@ -32,7 +31,6 @@ export function addWatch(program: Command): void {
     .option('--events', 'print all events, including waiters and why each grant ended')
     .option('--prefix', 'print the events of all locks whose names start with <name>')
     .option('--no-state', 'print only new events, without the initial state')
-    .addOption(pollOption())
   withCluster(command, (cluster, name: string, flags: WatchFlags) => {
     if (flags.prefix === true) return watchEvents(cluster, { prefix: name }, flags)
     if (flags.events === true || flags.state === false) return watchEvents(cluster, name, flags)
@@ -80,7 +78,6 @@ async function subscribe(
   const options = {
     watched,
     state: flags.state,
-    pollMs: flags.interval,
     signal: signals.ended,
     onOutage,
     onKeyRejected,

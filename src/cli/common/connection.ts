@@ -3,17 +3,15 @@
 import type { Command } from 'commander'
 import {
   Credentials,
-  describeLackOf,
   isHoldfastError,
   LockClient,
   Operations,
   processEnvironment,
   resolveCredentials,
   resolveOptions,
-  showsLackOf,
   singleThreadEnvironment,
 } from '../../client/internal.ts'
-import type { ClientOptions, Environment, FeatureName, ReadOptions, Trouble } from '../../client/internal.ts'
+import type { ClientOptions, Environment, ReadOptions, Trouble } from '../../client/internal.ts'
 import { parseHeaderLines } from '../../client/shared/extra-headers.ts'
 import type { ExitReason } from './exit-codes.ts'
 import { Failure, failureOf } from './failures.ts'
@@ -65,8 +63,6 @@ export interface Expectation<Result> {
   readonly check: (response: unknown) => response is Result
   /** The exit reason if the response fails the check. Default: `unreachable`. */
   readonly otherwise?: ExitReason
-  /** Set if older nodes lack the route. */
-  readonly feature?: FeatureName
 }
 
 /** Each part is opened on first use, so a command that sends nothing needs no valid credentials. */
@@ -175,11 +171,8 @@ export class Cluster implements AsyncDisposable {
 }
 
 async function checkResponse<Result>(call: Promise<unknown>, expected: Expectation<Result>): Promise<Result> {
-  const { check, otherwise = 'unreachable', feature } = expected
-  const response = await call.catch((cause: unknown) => {
-    if (feature === undefined || !showsLackOf(feature, cause)) throw cause
-    throw new Failure('refused', describeLackOf(feature, cause), { cause })
-  })
+  const { check, otherwise = 'unreachable' } = expected
+  const response = await call
   if (check(response)) return response
   throw new Failure(otherwise, 'the response did not come from a Holdfast node. Check --endpoints')
 }

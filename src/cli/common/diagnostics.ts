@@ -27,7 +27,7 @@ const summary = {
   group: isString,
   workerCount: isCount,
   partitionCount: isCount,
-  running: orAbsent(isCount),
+  running: isCount,
   notRunning: isCount,
   paused: orAbsent(isCount),
 }
@@ -94,29 +94,25 @@ export function readGroups(cluster: Cluster, page: PageRequest & { readonly pref
   const query = new URLSearchParams(
     Object.entries(page).map(([name, value]): [string, string] => [name, String(value)]),
   )
-  return cluster.get(`/v1/partitions?${query.toString()}`, { check: isGroupsView, feature: 'partitions' }, options)
+  return cluster.get(`/v1/partitions?${query.toString()}`, { check: isGroupsView }, options)
 }
 
 export function readGroup(cluster: Cluster, name: string, options?: ReadOptions) {
   checkLockName(name)
-  return cluster.get(
-    `/v1/partitions/${encodeURIComponent(name)}`,
-    { check: isGroupView, feature: 'partitions' },
-    options,
-  )
+  return cluster.get(`/v1/partitions/${encodeURIComponent(name)}`, { check: isGroupView }, options)
 }
 
 export function readDeadlocks(cluster: Cluster, options?: ReadOptions) {
-  return cluster.get('/v1/deadlocks', { check: isDeadlocksView, feature: 'deadlocks' }, options)
+  return cluster.get('/v1/deadlocks', { check: isDeadlocksView }, options)
 }
 
 export function readHistory(cluster: Cluster, lock: string, { limit, cursor }: PageRequest) {
   checkLockName(lock)
   const path = `/v1/locks/${encodeURIComponent(lock)}/events?limit=${limit}${cursor === undefined ? '' : `&cursor=${cursor}`}`
-  return cluster.get(path, { check: isHistoryView, feature: 'history' })
+  return cluster.get(path, { check: isHistoryView })
 }
 
-/** For a read that only adds a hint to the output. Resolves to null if it fails, as it does on an older cluster. */
+/** For a read that only adds a hint to the output. Resolves to null if it fails. */
 export function ifAvailable<Result>(reading: Promise<Result>): Promise<Result | null> {
   return reading.catch((error: unknown) => {
     if (!isHoldfastError(error) && !(error instanceof Failure)) throw error

@@ -3,7 +3,7 @@
 
 /**
  * Holds a word of the form `NAME=TOKEN` for each lock, with the name percent-encoded. If the cluster is known,
- * `NAME=TOKEN@CLUSTER` follows as a separate word, which older releases ignore.
+ * `NAME=TOKEN@CLUSTER` follows as a separate word.
  */
 const variable = 'HOLDFAST_ENCLOSING'
 

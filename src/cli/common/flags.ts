@@ -160,7 +160,3 @@ export function forwardReloadOption(): Option {
     'if the command handles SIGHUP, SIGUSR1 or SIGUSR2, also send that signal to its descendants that handle it',
   ).default(false)
 }
-
-export function pollOption(): Option {
-  return intervalOption('polling interval for older nodes that do not stream events')
-}

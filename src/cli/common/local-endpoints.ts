@@ -15,7 +15,7 @@ const connectTimeoutMs = 1000
 
 /**
  * The two sets of ports may belong to different clusters, so they are not combined. Unless only the single node is
- * running, the result is the local cluster, which earlier releases always used.
+ * running, the result is the local cluster.
  */
 export async function findLocalEndpoints({ cluster, node }: LocalPorts = defaultPorts): Promise<readonly string[]> {
   const isOnlyNode = !(await isRefused(node)) && (await Promise.all(cluster.map(isRefused))).every(Boolean)

@@ -26,7 +26,7 @@ const hasMemberConfigs = shapeOf({
 
 /**
  * Asks one node about all members, because its peer links also reach those that this process cannot reach or that deny
- * its key. The nodes' own views cover earlier releases, and members that this node is not connected to.
+ * its key. The nodes' own views cover the members that this node is not connected to.
  */
 export async function readMemberConfigs(
   environment: Environment,

@@ -3,7 +3,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import {
   adviceIn,
   ExchangeError,
-  features,
   isClusterView,
   isPause,
   isTlsFailure,
@@ -193,7 +192,6 @@ export async function queryPauses(
   const answered = nodes.filter((node) => node.kind === 'answered')
   const asked = answered.find(({ view }) => view.self === view.leader) ?? answered[0]
   if (asked === undefined) return undefined
-  if ((asked.view.version ?? 1) < features.pause.needs.version) return []
   const request = { endpoint: asked.url, path: '/v1/pauses?consistency=stale', timeoutMs }
   const body = (await probe(environment, request).catch(() => null))?.body
   return hasPauses(body) ? body.pauses : undefined

@@ -1,5 +1,4 @@
-// Formats locks, holders, waiters and sessions for `ls`, `show`, `sessions` and `top`. Older clusters do not report
-// whether a holder is alive or what blocks a waiter; those cells are then empty.
+// Formats locks, holders, waiters and sessions for `ls`, `show`, `sessions` and `top`.
 import type {
   Holder,
   LockPage,
@@ -44,13 +43,9 @@ const withheldStates = new Map([
   ['backoff', 'in backoff'],
 ])
 
-/** Says why a lock is not granted even when it is free, or returns null. Nodes of release 0.5.0 report only a pause. */
-export function withheldText(view: {
-  readonly withheldBy?: string | undefined
-  readonly pause?: Pause | undefined
-}): string | null {
-  const reason = view.withheldBy ?? (view.pause === undefined ? null : 'pause')
-  return reason === null ? null : (withheldStates.get(reason) ?? reason)
+/** Says why a lock is not granted even when it is free, or returns null. */
+export function withheldText({ withheldBy }: { readonly withheldBy?: string | undefined }): string | null {
+  return withheldBy === undefined ? null : (withheldStates.get(withheldBy) ?? withheldBy)
 }
 
 export function pauseLines(pauses: readonly Pause[], format: { cellMax?: number } = {}): readonly string[] {

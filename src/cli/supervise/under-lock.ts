@@ -39,8 +39,6 @@ type HeldLock = CommandOptions['lock'] &
 
 export interface UnderLockOptions {
   readonly lock: HeldLock
-  /** If true, the caller releases the lock instead of `runUnderLock`. */
-  readonly callerReleases: boolean
   readonly prepared: PreparedCommand
   readonly signals: SignalHandler
   readonly output: Output
@@ -129,14 +127,8 @@ function requireExecutable(name: string): void {
   )
 }
 
-/** Runs the command. When this resolves, the lock has been released or lost, unless `callerReleases` is set. */
-export async function runUnderLock({
-  lock,
-  callerReleases,
-  prepared,
-  signals,
-  output,
-}: UnderLockOptions): Promise<CommandResult> {
+/** Runs the command. When this resolves, the lock has been released or lost. */
+export async function runUnderLock({ lock, prepared, signals, output }: UnderLockOptions): Promise<CommandResult> {
   await waitForRenewal(lock, prepared.graceMs, signals.ended)
   // A termination signal arrived together with the grant, so do not start the command.
   if (signals.ended.aborted) {
@@ -173,7 +165,7 @@ export async function runUnderLock({
   const report = reportOf(end.kind === 'ended' && end.code !== 0 ? `exit code ${end.code}` : null, stopOf(end, stop))
   if (isRun && report.outcome === 'done') await releaseAsDone(lock, output)
   // Also try to release a lost lock, but do not report a failure to do so.
-  else if (!callerReleases) await release(lock, report, end.kind === 'lost' ? null : output)
+  else await release(lock, report, end.kind === 'lost' ? null : output)
   if (!isRun || stop === undefined || end.kind !== 'ended' || end.code !== 0) return end
   // Exit code 0 would tell the caller that the run is done.
   output.remark(`the command exited with 0 after ${stop}, so its run does not count as done`)

@@ -1,6 +1,5 @@
 // The line-based protocol from `run` to its watchdog. If the pipe closes without a `done` message, `run` was killed.
 //
-// Running workers of 0.7.0 to 0.9.0 start the watchdog of whichever release is installed, so existing messages must not change.
 import type { Instant } from '../../client/internal.ts'
 import { isMark } from './process-tree.ts'
 import type { Leader, TrackedProcess } from './process-tree.ts'

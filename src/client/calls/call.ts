@@ -315,7 +315,7 @@ export class RetryingCall {
 
   #onForeignResponse(endpoint: string, { body }: ExchangeResponse): AttemptOutcome {
     if (isByteStream(body)) body.close()
-    // A node before release 0.6.0 executes the request although it names another cluster.
+    // The node has executed the request if it named no cluster, or if a gateway has dropped that header.
     const mayBeDone = !reportsWrongCluster(body)
     this.mayBeDone ||= mayBeDone
     if (this.#isClusterReplaced) return this.#onClusterReplaced()

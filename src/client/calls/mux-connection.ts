@@ -190,7 +190,7 @@ export class MuxConnection {
     if (successesBefore === this.#successes) this.#events.stalled()
   }
 
-  /** Nodes before release 0.5.0 respond with `not_found`, which also shows that they are alive. */
+  /** Any response shows that the node is alive, whatever its status. */
   #ping(): number {
     const unread = Math.min(this.#pending.size, this.#lastId - this.#lastPingId)
     this.#lastPingId = ++this.#lastId

@@ -292,7 +292,6 @@ const isMember = shapeOf({
   memoryBytes: orAbsent(orNull(isCount)),
   shortOf: orAbsent(orNull(isString)),
   slowness: orAbsent(isString),
-  // Nodes of release 0.1.0 do not send this field.
   program: orAbsent(orNull(isString)),
 })
 export const isClusterView = acceptingApiType<Static<typeof api.ClusterView>>()(

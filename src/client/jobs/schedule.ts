@@ -368,9 +368,8 @@ export class RunningSchedule implements Schedule {
       return
     }
     const failures = this.#retry?.run === run ? this.#retry.failures : 0
-    // A cluster that knows schedules also enforces the backoff after an attempt, and lets an operator end it.
-    const isEnforced = hasStarted && this.#history?.schedule !== undefined
-    const delayMs = isEnforced ? 0 : backoffMs({ firstMs: retryMs, maxMs: 64 * retryMs }, failures)
+    // The cluster enforces the backoff after an attempt, and lets an operator end it.
+    const delayMs = hasStarted ? 0 : backoffMs({ firstMs: retryMs, maxMs: 64 * retryMs }, failures)
     this.#retry = { run, failures: failures + 1, notBefore: this.#now() + Math.max(retryMinMs, delayMs) }
   }
 
@@ -395,9 +394,7 @@ export class RunningSchedule implements Schedule {
   /** Tells the cluster when to expect the next run. After a failure, the next decision asks for it again. */
   async #announce(dueAt: number | null, until: number): Promise<void> {
     const { operations } = this.#context
-    // A stored schedule without the field shows that the cluster would reject an expression.
-    const stored = this.#history?.schedule
-    const expression = stored === null || stored?.expression !== undefined ? this.#plan.expression : null
+    const { expression } = this.#plan
     // A call that fails may have taken effect.
     this.#announcedAt = Math.min(this.#announcedAt, dueAt ?? Infinity)
     try {

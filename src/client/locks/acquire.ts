@@ -184,9 +184,9 @@ export function holdEach(
   { ttlMs, withinMs, onLost }: Holding,
   hold: (grant: GrantInfo) => HeldLock,
 ): HeldLocks {
-  const { token, cluster, mode, fence, sequence, minHoldMs, run, others, sentAt, maxValidForMs } = granted
+  const { token, cluster, mode, fence, sequence, run, others, sentAt, maxValidForMs } = granted
   const maxHold = maxValidForMs === undefined ? null : { from: sentAt, ms: maxValidForMs, ttlMs: withinMs }
-  const first = { name, token, cluster, mode, fence, sequence, ttlMs, minHoldMs, run, onLost, maxHold }
+  const first = { name, token, cluster, mode, fence, sequence, ttlMs, run, onLost, maxHold }
   const locks: [HeldLock, ...HeldLock[]] = [hold(first)]
   for (const other of others) locks.push(hold({ ...first, name: other.lock, token: other.token, fence: other.token }))
   return locks
@@ -228,7 +228,7 @@ export function adoptLock(
     const mode = holder.mode === 'resting' ? 'exclusive' : holder.mode
     const { sequence, fence = mode === 'exclusive' ? token : null } = holder
     const run = heldRunIn(holder)
-    const grant = { name, token, cluster, mode, fence, sequence, ttlMs, minHoldMs: 0, run, onLost, maxHold }
+    const grant = { name, token, cluster, mode, fence, sequence, ttlMs, run, onLost, maxHold }
     return holdWithoutSession(context, grant, validity)
   })
 }
@@ -243,14 +243,13 @@ export function lateGrantError(lock: string, token: number): Error {
 }
 
 function holdWithoutSession(context: ClientContext, grant: GrantInfo, granted: Validity): HeldLock {
-  const { operations, leases, resources, options } = context
-  const { name: lock, token, cluster, ttlMs, onLost } = grant
+  const { leases, resources, options } = context
+  const { name: lock, token, ttlMs, onLost } = grant
   const what = { kind: 'lock', lock, token } as const
   const keeper: LockKeeper = {
     session: undefined,
     hold: ({ lost, revoked }, { sentAt, validForMs, before }) =>
       leases.hold({ what, ttlMs, sentAt, validForMs, before, onLost, lost, revoked, late: options.onTrouble }),
-    extend: (longerMs) => operations.renewLock({ lock, token, cluster, ttlMs: longerMs }),
     isAlive: () => false,
     orClosed: (error) => Promise.reject(error),
     onEnd: () => {},

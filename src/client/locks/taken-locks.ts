@@ -1,10 +1,9 @@
 // Detects locks that were taken from a session: revoked, broken, or released by another client that had the token. Such
 // locks are not renewed individually, so the session's renewals must reveal the loss.
 //
-// From cluster version 5 on, a renewal lists the taken locks, and the client acts on the list at once. A revoked lock
-// keeps the deadline that the session had before that renewal (H72). Older clusters send no list, and a long list may
-// omit broken locks. So if a renewal reports more lost locks than before (H49), or fewer requests than the client has
-// locks, the client also asks the cluster which locks are missing and why.
+// A renewal lists the taken locks, and the client acts on the list at once. A revoked lock keeps the deadline that the
+// session had before that renewal (H72). A long list may omit broken locks. So if a renewal reports more lost locks than
+// before (H49), or fewer requests than the client has locks, the client also asks the cluster which locks are missing and why.
 import type { NamedGrant } from '../calls/acquisition.ts'
 import type { LeaseHandle } from '../renewal/lease-manager.ts'
 import type { TakenLease } from '../renewal/renewal-state.ts'
@@ -135,12 +134,7 @@ export class TakenLocks {
 
   async #endReason({ name: lock, token, cluster }: HeldLock, signal: StopSignal): Promise<EndReason> {
     try {
-      const { endedBy = 'released', reason } = await this.#context.operations.endReason(
-        { lock, token },
-        { signal, cluster, timeoutMs: explainMaxMs },
-      )
-      // Older clusters send no `endedBy`. There, a release is the only way to take a lock from a session.
-      return { endedBy, reason }
+      return await this.#context.operations.endReason({ lock, token }, { signal, cluster, timeoutMs: explainMaxMs })
     } catch (error) {
       if (!isHoldfastError(error)) throw error
       return {}

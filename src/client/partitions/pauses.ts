@@ -48,7 +48,7 @@ export class PauseCheck {
     this.stop()
     if (this.#state === 'reading') return
     this.#state = 'reading'
-    // A failed read must not prevent rebalancing: older nodes, for example, have no pauses.
+    // A failed read must not prevent rebalancing.
     const fallback = (error: unknown): readonly Pause[] => (categoryOf(error) === 'outage' ? this.#pauses : [])
     this.#pauses = await context.operations.pauses({ signal }).catch(fallback)
     this.#state = 'current'

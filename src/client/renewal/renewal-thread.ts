@@ -93,7 +93,6 @@ function threadProgram(): URL | string {
   if (workerText !== null) return workerText
   // Some bundlers leave `import.meta.url` undefined.
   const here: unknown = import.meta.url
-  // Running clients of 0.2.0 to 0.9.0 would load a file named renewal-worker.js. Without one, they use their embedded code.
   const file = typeof here === 'string' ? new URL('./renewal-program.js', here) : null
   if (file !== null && existsSync(file)) return file
   throw new Error(

@@ -68,9 +68,9 @@ export interface Waiter {
   readonly owner: string | null
   /** How long the request has been waiting. */
   readonly waitedMs: number
-  /** What is blocking the request. Older clusters omit this, `waitEndsInMs` and `attended`. */
+  /** What is blocking the request. */
   readonly waitsFor?: WaitsFor | undefined
-  /** The reason if `waitsFor` is `rest`. Nodes before release 0.6.0 omit it. */
+  /** The reason if `waitsFor` is `rest`. */
   readonly withheldBy?: WithheldBy | undefined
   /** The time until the wait times out. */
   readonly waitEndsInMs?: number | undefined
@@ -111,7 +111,7 @@ export interface LockSummary<Metadata = UntypedMetadata> {
   readonly queueLength: number
   /** The number of multi-lock requests that are waiting for this lock; absent if there are none. */
   readonly severalCount?: number | undefined
-  /** Why the lock is not granted even when it is free. Nodes before release 0.6.0 omit it. */
+  /** Why the lock is not granted even when it is free. */
   readonly withheldBy?: WithheldBy | undefined
   /** Set if an operator has paused the lock. */
   readonly pause?: Pause | undefined

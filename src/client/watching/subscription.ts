@@ -1,30 +1,23 @@
 // A resumable subscription to lock events, and the parsing of those events. It opens one stream after another at any
 // available node, each resuming after the last event received. It survives outages of any length and fails only if the
 // cluster rejects it.
-//
-// Nodes of release 0.1.0 have no event stream. There a single lock is polled, and each change is reported as a reset.
-import { adviceIn } from '../calls/gateway-advice.ts'
 import type { Holder } from '../shared/status-types.ts'
 import { LineError, LineReader } from '../../base/line-reader.ts'
 import { isHolder } from '../calls/responses.ts'
 import { isCount, isRecord, isString, orAbsent, orNull, shapeOf } from '../calls/shapes.ts'
 import type { WatchEvent, WatchOptions, WatchTarget } from '../shared/event-types.ts'
-import type { LockStatus } from '../calls/responses.ts'
 import type { ByteStream } from '../calls/byte-stream.ts'
 import type { Platform } from '../calls/platform.ts'
 import type { Operations } from '../calls/operations.ts'
-import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
+import { isHoldfastError } from '../shared/errors.ts'
+import type { HoldfastError } from '../shared/errors.ts'
 import { backoffMs } from '../shared/backoff.ts'
 import { listenTo, sleep } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
-import { describeLackOf, showsLackOf } from '../calls/older-clusters.ts'
 
 /** The idle timeout of a stream. A node sends a heartbeat every three seconds. */
 const silenceMaxMs = 10_000
 const backoff = { firstMs: 100, maxMs: 2000 }
-const pollDefaultMs = 1000
-/** After this many polls the event stream is tried again, because the nodes may have been upgraded. */
-const pollsMax = 30
 /** How long an unavailable cluster may delay the report of a vacancy. */
 const vacancyCheckMs = 1000
 
@@ -36,8 +29,6 @@ export interface SubscriptionDeps {
 export interface SubscriptionOptions extends Omit<WatchOptions, 'signal'> {
   readonly watched: WatchTarget
   readonly signal: StopSignal
-  /** The polling interval for nodes without an event stream. */
-  readonly pollMs?: number
   /** Called once for each outage that outlasts the timeout of a call. */
   readonly onOutage?: (error: HoldfastError) => void
   /** Called whenever an open stream is given up because not even its heartbeats arrive. */
@@ -58,8 +49,6 @@ export class Subscription implements AsyncIterable<Batch> {
   #failures = 0
   #isOutageReported = false
   #isKeyRejected = false
-  /** A fingerprint of the last poll's result; null after a stream was opened. */
-  #polled: string | null = null
 
   constructor(deps: SubscriptionDeps, options: SubscriptionOptions) {
     this.#deps = deps
@@ -100,14 +89,7 @@ export class Subscription implements AsyncIterable<Batch> {
     const { watched, state = true, signal } = this.#options
     const selection = typeof watched === 'string' ? { lock: watched } : { prefix: watched.prefix }
     const query = { after: this.#cursor ?? undefined, state: String(state), ...selection }
-    try {
-      return this.#read(await this.#deps.operations.events(query, { signal }))
-    } catch (error) {
-      if (!isHoldfastError(error) || !showsLackOf('events', error)) throw error
-      if (typeof watched === 'string') return this.#poll(watched)
-      const message = `not_found: these nodes send no events, and ${describeLackOf('events')}, or watch a single lock${adviceIn(error.message)}`
-      throw new HoldfastError('not_found', message, { details: error.details })
-    }
+    return this.#read(await this.#deps.operations.events(query, { signal }))
   }
 
   #onFailure(error: unknown): void {
@@ -117,8 +99,6 @@ export class Subscription implements AsyncIterable<Batch> {
       this.#cursor = null
       return
     }
-    // During a rolling upgrade, only some nodes have the event stream.
-    if (this.#hasStarted && showsLackOf('events', error)) return
     // Keep retrying, because an expired token in the key file may still be replaced.
     if (this.#hasStarted && error.code === 'unauthenticated' && this.#deps.environment.hasKeyFile === true) {
       if (!this.#isKeyRejected) this.#options.onKeyRejected?.(error)
@@ -134,7 +114,6 @@ export class Subscription implements AsyncIterable<Batch> {
     const { signal } = this.#options
     const parser = new EventParser(this.#cursor)
     const leave = listenTo(signal, () => stream.close())
-    this.#polled = null
     try {
       while (!signal.aborted && !parser.isBroken) {
         const silence = this.#deps.environment.setTimer(silenceMaxMs, () => {
@@ -156,23 +135,6 @@ export class Subscription implements AsyncIterable<Batch> {
     }
   }
 
-  async *#poll(lock: string): AsyncGenerator<Batch, void> {
-    const { signal, state = true, pollMs = pollDefaultMs } = this.#options
-    for (let polls = 0; polls < pollsMax; polls++) {
-      const now = await this.#deps.operations.lock(lock, { signal })
-      const found = JSON.stringify([
-        now.holders.map(({ token, mode, metadata }) => [token, mode, metadata]),
-        now.queue.map(({ sequence }) => sequence),
-      ])
-      this.#markConnected()
-      this.#cursor = null
-      if (found !== this.#polled)
-        yield [{ id: null, type: 'reset' }, ...(state ? stateOf(now) : []), { id: null, type: 'synced' }]
-      this.#polled = found
-      await this.#sleep(pollMs)
-    }
-  }
-
   #markConnected(): void {
     this.#hasStarted = true
     this.#failures = 0
@@ -184,13 +146,6 @@ export class Subscription implements AsyncIterable<Batch> {
   #sleep(delayMs: number): Promise<void> {
     return sleep(this.#deps.environment, { delayMs, signal: this.#options.signal }).catch(() => {})
   }
-}
-
-function stateOf({ lock, holders, queue, queueLength }: LockStatus): Batch {
-  return [
-    ...holders.map((holder): WatchEvent => ({ id: null, type: 'held', lock, queueLength, holder })),
-    ...queue.map((waiter): WatchEvent => ({ id: null, type: 'waiting', lock, queueLength, waiter })),
-  ]
 }
 
 /** The limit for one line of the stream. Real events are far smaller. */

@@ -210,9 +210,7 @@ function membersOf(state: LockState, group: LockName): readonly Member[] {
 
 /** The names that the members have published, followed by those of any other partitions that have a lock. */
 function partitionNames(records: readonly MemberRecord[], locked: readonly string[]): ReadonlySet<string> {
-  // A worker of release 0.3.0 does not say whether its partitions are numbered.
-  const looksNumbered = locked.length > 0 && locked.every((name) => /^(?:0|[1-9]\d{0,3})$/.test(name))
-  const numbered = records.filter(({ isNumbered, status }) => isNumbered || (status === undefined && looksNumbered))
+  const numbered = records.filter(({ isNumbered }) => isNumbered)
   const length = numbered.reduce((most, { partitions }) => Math.max(most, partitions), 0)
   const published = new Map(records.map(({ digest, names }) => [digest, names]))
   return new Set([...Array.from({ length }, (_, index) => String(index)), ...[...published.values()].flat(), ...locked])

@@ -26,7 +26,6 @@ export interface CursorSubject {
 export function encodeCursor(cursor: Cursor, subject: CursorSubject): string {
   const { startedAt, checkedUntil, hasInherited, open, givenUp, requested, disagreement } = cursor
   const fields = [format, digestOf(subject), startedAt, checkedUntil, hasInherited, open, givenUp, requested]
-  // A node of 0.7.0 rejects further fields. These occur only from cluster version 9 on.
   if (disagreement !== null) fields.push(disagreement.since, disagreement.seenAt)
   return Buffer.from(JSON.stringify(fields)).toString('base64url')
 }

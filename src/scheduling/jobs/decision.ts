@@ -322,7 +322,7 @@ function expectedAfter(plan: Plan, history: History): number | null {
   const reopened = history.reopened?.filter((name) => !isExtraName(name)) ?? []
   const dueAt = unmetDueAt(plan, { ...history, runs, reopened }, plan.startedAt)
   if (dueAt !== null) return plannedFor(plan, dueAt) - 1
-  // Older clusters and schedulers announce nothing, but a run that outlasted its period has displaced later ones.
+  // Even without an announcement, a run that outlasted its period has displaced later ones.
   const planned = latestTime(plan.timetable, plan.startedAt)
   if (planned === null) return null
   const before = runBefore(planned, history.runs)
@@ -422,7 +422,7 @@ function hasUnconfirmedRun({ runs }: History): boolean {
   return runs.some(({ unconfirmed }) => unconfirmed === true)
 }
 
-/** Whether the cluster could store this scheduler's expression, and has another one or none. */
+/** Whether the stored schedule has another expression than this scheduler, or none. */
 function lacksExpression({ expression }: Plan, { schedule }: History): boolean {
   return expression !== null && schedule?.expression !== undefined && !isSameExpression(expression, schedule.expression)
 }

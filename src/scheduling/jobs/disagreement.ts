@@ -31,7 +31,6 @@ export function outlastsRollout(disagreement: Disagreement | null): boolean {
 
 function hasForeignAnnouncement(plan: Plan, history: History): boolean {
   const stored = history.schedule?.expression
-  // Below cluster version 9, a node of 0.7.0 may receive the cursor, and would reject one with a disagreement.
   if (stored === undefined) return false
   if (stored === null || plan.expression === null) return !isOwnDueTime(plan, history)
   return !isSameExpression(stored, plan.expression)

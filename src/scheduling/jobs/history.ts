@@ -17,7 +17,7 @@ export interface RunInfo {
 interface AnnouncedSchedule {
   readonly dueAt: string
   readonly requested: readonly string[]
-  /** Absent if the cluster cannot store expressions, and null if the last announcement had none. */
+  /** Null if the last announcement had none. */
   readonly expression?: ScheduleExpression | null | undefined
   readonly previousExpression?: ScheduleExpression | null | undefined
 }
@@ -26,7 +26,7 @@ export interface History {
   /** In the order of their last change, newest first. */
   readonly runs: readonly RunInfo[]
   readonly reopened?: readonly string[] | undefined
-  /** Absent if the cluster cannot store schedules, and null if none is announced. */
+  /** Null if none is announced, and absent if the history could not be read. */
   readonly schedule?: AnnouncedSchedule | null | undefined
   readonly pause?: Pause | undefined
   /** Whether the job has older runs than these. */

@@ -19,7 +19,7 @@ const listsBytesMax = 3780
 export interface MemberState {
   readonly rollCall: RollCall
   readonly guard: OverloadGuard
-  /** False while all partitions are paused, because workers of release 0.6.0 would stop some of them for a new member. */
+  /** False while all partitions are paused. A new member can then take none of its share, so it shows as `joining`. */
   readonly isAdmitted: boolean
 }
 

@@ -27,7 +27,6 @@ export function planOf(group: Group, state: Snapshot): Plan {
   const { members, closedRound } = state
   const holdings = holdingsOf(state)
   const isPeer = ({ digest }: Member): boolean => digest === group.digest
-  if (members.some((member) => isPeer(member) && member.status === undefined)) return legacyPlanOf(group, state)
 
   // If every group left the remainder with its oldest members, the oldest processes would run all small groups.
   const drawsLots = members.some(({ hasOtherGroups }) => hasOtherGroups)
@@ -142,20 +141,4 @@ function assignOverflow(pool: readonly string[], assignment: ReadonlyMap<Partici
       .sort(([, a], [, b]) => a.length - b.length)
     leastLoaded?.[1].push(name)
   }
-}
-
-/**
- * The plan of release 0.3.0, which balances all peers whatever their status. While such a worker is a peer, all must
- * follow its plan, or each side would leave partitions to the other.
- */
-function legacyPlanOf(group: Group, state: Snapshot): Plan {
-  const holdings = holdingsOf(state)
-  const takers = state.members.map((member) => {
-    const held = (holdings.get(member.session) ?? []).filter((name) => group.partitions.has(name))
-    return { session: member.session, isPeer: member.digest === group.digest, max: maxOf(member), held }
-  })
-  const taken = new Set(takers.flatMap(({ isPeer, held }) => (isPeer ? [] : held)))
-  const pool = group.names.filter((name) => !taken.has(name))
-  const peers = takers.filter(({ isPeer }) => isPeer)
-  return new Map([...assign(pool, peers)].map(([{ session }, names]) => [session, names]))
 }

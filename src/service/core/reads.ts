@@ -4,7 +4,7 @@
 // This file also provides the read barrier (thesis §6.4). A node's lock table can lag behind the log, so the node must
 // conclude nothing from what the table lacks, such as a cluster version or a lock without an owner. A call that depends
 // on such a fact is interrupted, waits for the barrier, and starts again. Only calls that would be rejected, or that
-// reach a cluster of an older version, pay for it.
+// reach a cluster that is not finalized, pay for it.
 import type { ProblemDetails } from '../../api/problem.ts'
 import type { ClusterVersion } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'

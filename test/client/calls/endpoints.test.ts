@@ -76,10 +76,10 @@ t.test('a client follows a new cluster although a proxy strips the header with i
     [null, 'old', 'new'],
   )
   await t.rejects(world.run(operations.release({ cluster: 'old', ...heldGrant })), { code: 'wrong_cluster' })
-  t.equal(world.sent.length, 3, 'an older node would execute the release, so it is not sent')
+  t.equal(world.sent.length, 3, 'a gateway may drop the name of the cluster, so the release is not sent')
 })
 
-t.test('an acquire in a session is withdrawn if an older node of a new cluster has executed it', async (t) => {
+t.test('an acquire in a session is withdrawn if a node of a new cluster has executed it', async (t) => {
   const { world, operations } = start(() => ({ status: 200, body: {}, cluster: 'new' }), { endpoints: [a] })
   const acquiring = operations.acquire({ lock: 'x', session: 's-1', cluster: 'old', waitMs: 0 })
   await t.rejects(world.run(acquiring), { code: 'wrong_cluster' })

@@ -448,7 +448,7 @@ t.test('a deployment hands over an attempt that an operator added', async (t) =>
   t.match(await client.runs(t.name), [{ state: 'done', attempt: 3 }])
 })
 
-for (const known of ['the new scheduler', 'a scheduler of 0.4.0'])
+for (const known of ['the new scheduler', 'an announcement without an expression'])
   t.test(`a period that an earlier schedule completed is neither overdue nor missed after ${known}`, async (t) => {
     const { begun, errors, start, post, announced } = jobOf(t)
     const { work, finish } = slowWork()

@@ -1,8 +1,6 @@
 import t from 'tap'
 import { setTimeout as wait } from 'node:timers/promises'
-import { eventually } from '../../support/http/calling.ts'
 import { gate, startWorld } from '../../support/client/client-world.ts'
-import type { Interceptor } from '../../support/client/client-world.ts'
 import { timerTimeOf } from '../../support/timer-time.ts'
 
 t.test('withLock() runs the work while the lock is held, and returns its result', async (t) => {
@@ -108,78 +106,14 @@ t.test('work may release the lock itself', async (t) => {
   t.equal(result, 0)
 })
 
-t.test('minHoldMs: the lock stays held after the work, without renewals or a release', async (t) => {
-  const { client, leases, sent, other, member, intercept: meddle } = await startWorld(t)
-  meddle(asFirstVersion)
-  await client.withLock('nightly', { minHoldMs: 3_600_000, ttlMs: 5000 }, () => 'done')
-  t.equal(leases.held.length, 0)
-  t.notOk(sent.some((call) => call.endsWith('/release')))
-  t.equal(await other().tryAcquire('nightly'), null)
-  const { holders } = (await member.app.inject('/v1/locks/nightly')).json()
-  t.ok(holders[0].expiresInMs > 3_590_000, 'also when this process ends')
-  t.same((await client.close()).unconfirmed, [])
-  t.equal(await other().tryAcquire('nightly'), null)
-})
-
-t.test('minHoldMs counts from before the work starts, and renewals do not extend it', async (t) => {
-  const { client, leases, member, intercept: meddle } = await startWorld(t)
-  meddle(asFirstVersion)
-  const work = client.withLock('from the start', { minHoldMs: 600_000, ttlMs: 5000 }, async ({ token }) => {
-    t.ok(leases.last.validForMs > 590_000)
-    // Renew the lock as the lease manager would.
-    const renewed = await member.app.inject({
-      method: 'POST',
-      url: '/v1/locks/from%20the%20start/renew',
-      payload: { token },
-    })
-    t.equal(renewed.json().ttlMs, 5000)
-    t.ok(renewed.json().validForMs < 600_000)
-    throw new Error('failed')
-  })
-  await t.rejects(work, { message: 'failed' })
-  const { holders } = (await member.app.inject('/v1/locks/from%20the%20start')).json()
-  t.ok(holders[0].expiresInMs > 590_000, 'also after work that failed')
-  t.ok(holders[0].expiresInMs <= 600_001)
-})
-
 t.test('minHoldMs: if the work took longer, the lock is released at its end', async (t) => {
-  const { client, holders, sent } = await startWorld(t)
+  const { client, holders } = await startWorld(t)
   await client.withLock('long enough', { minHoldMs: 5 }, () => wait(20))
   t.same(await holders('long enough'), [])
-  t.notOk(
-    sent.some((call) => call.endsWith('/renew')),
-    'the TTL already covered minHoldMs',
-  )
-})
-
-t.test('minHoldMs after a long wait keeps the session of the lock', async (t) => {
-  const { client, member, leases, intercept: meddle } = await startWorld(t)
-  meddle(asFirstVersion)
-  await client.withLock('patient', { waitMs: Infinity, minHoldMs: 600_000, ttlMs: 5000 }, ({ lock }) => {
-    t.ok(lock.remainingMs() > 590_000)
-  })
-  t.equal(leases.held.length, 0)
-  const { holders } = (await member.app.inject('/v1/locks/patient')).json()
-  t.ok(holders[0].expiresInMs > 590_000)
-  const { sessions } = (await member.app.inject('/v1/sessions')).json()
-  t.match(sessions, [{ ttlMs: 5000 }])
-})
-
-t.test('minHoldMs: if the lease cannot be extended, the lock is released and the work does not start', async (t) => {
-  const { client, intercept: meddle, holders } = await startWorld(t)
-  let worked = false
-  meddle((request, go) => (request.path.endsWith('/renew') ? Promise.resolve(tooMuch) : asFirstVersion(request, go)))
-  const work = client.withLock('refused', { minHoldMs: 600_000 }, () => {
-    worked = true
-  })
-  await t.rejects(work, { code: 'quota_exceeded' })
-  t.equal(worked, false)
-  t.same(await holders('refused'), [])
 })
 
 t.test('minHoldMs: the lock is released after the work, and stays in cooldown for exactly that long', async (t) => {
-  const { client, other, sent, member } = await startWorld(t)
-  await eventually(async () => ((await member.app.inject('/v1/cluster')).json().version >= 2 ? true : null))
+  const { client, other, sent } = await startWorld(t)
   const began = performance.now()
   await client.withLock('exact', { minHoldMs: 1500 }, () => 'done')
   t.same([...new Set(sent)], ['POST /v1/locks/exact/acquire', 'POST /v1/locks/exact/release'])
@@ -187,18 +121,3 @@ t.test('minHoldMs: the lock is released after the work, and stays in cooldown fo
   t.ok((await timerTimeOf(other().acquire('exact'))) < 15_000)
   t.ok(performance.now() - began >= 1400)
 })
-
-/** Simulates cluster version 1, which rejects the field `minHoldMs`. */
-const asFirstVersion: Interceptor = async ({ body }, go) => {
-  if (Object(body).minHoldMs === undefined) return go()
-  const refusal = { code: 'invalid_request', detail: 'is an unknown field', field: 'minHoldMs' }
-  return { status: 400, body: refusal, cluster: null, leader: null, retryAfterMs: null }
-}
-
-const tooMuch = {
-  status: 429,
-  body: { code: 'quota_exceeded', detail: 'the test says so', status: 429, type: '', title: '' },
-  cluster: null,
-  leader: null,
-  retryAfterMs: null,
-}

@@ -1,4 +1,4 @@
-// Tests subscriptions against nodes that the testing kit cannot simulate: release 0.1.0, a restored cluster, and events
+// Tests subscriptions against nodes that the testing kit cannot simulate: a missing route, a restored cluster, and events
 // that arrive in separate chunks.
 import t from 'tap'
 import { ByteStream } from '../../../src/client/calls/byte-stream.ts'
@@ -15,7 +15,6 @@ const synced = (id: string): string => `id: ${id}\ndata: {"type":"synced"}\n\n`
 async function follow(watched: WatchTarget, answers: (string | Error)[]): Promise<readonly string[]> {
   const story: string[] = []
   const signal = new Stopper()
-  let polls = 0
   const parts: SubscriptionDeps = {
     environment: {
       random: () => 0,
@@ -33,10 +32,7 @@ async function follow(watched: WatchTarget, answers: (string | Error)[]): Promis
         const chunks = [Buffer.from(answer)]
         return new ByteStream({ read: async () => chunks.pop() ?? null, close: () => {} })
       },
-      lock: async (lock) => {
-        const queue = ++polls < 5 ? [] : [{ sequence: 1, position: 1, session: null, owner: null, waitedMs: polls }]
-        return { lock, holders: [], queue, queueLength: queue.length }
-      },
+      lock: () => Promise.reject(new Error('no read is needed')),
     },
   }
   for await (const batch of new Subscription(parts, { watched, signal, onOutage: () => story.push('outage') }))
@@ -44,11 +40,8 @@ async function follow(watched: WatchTarget, answers: (string | Error)[]): Promis
   return story
 }
 
-t.test('nodes without events are polled for one lock, until they have been upgraded', async (t) => {
-  t.same(await follow('x', [notFound, notFound, synced('c.1.0')]), [
-    ...['after nothing', 'reset,synced', 'reset,waiting,synced'],
-    ...['after nothing', 'after nothing', 'synced'],
-  ])
+t.test('a watch fails if its route is not found, as behind a gateway that changes paths', async (t) => {
+  await t.rejects(follow('x', [notFound]), { code: 'not_found' })
   await t.rejects(follow({ prefix: 'x' }, [notFound]), { code: 'not_found' })
 })
 

@@ -31,6 +31,7 @@ t.test('one call acquires a lock, another releases it, and tokens grow', async (
   t.same(Object.keys(first.body).sort(), [
     'lock',
     'mode',
+    'renewInMs',
     'requestId',
     'sequence',
     'session',

@@ -36,19 +36,14 @@ t.test('a partition counts as running only if a responsive member holds it and h
   )
 })
 
-t.test(
-  'the list is inferred for workers of 0.3.0, counted if it is long, and bounded if it is malformed',
-  async (t) => {
-    const { join, statesOf } = await clusterFor(t)
-    await join('old', { partitions: 3, digest: 'a' }, [0, 2])
-    t.equal(await statesOf('old'), '0:running 1:unassigned 2:running (1 of 3)')
-    await join('long', { partitions: 500, status: 'active', names: ['eu'] }, ['us'])
-    t.equal(await statesOf('long'), 'eu:unassigned us:running (499 of 500)')
-    await join('odd', { partitions: 1e15, status: 7, round: -1, names: [{}], failing: 'x', hung: null })
-    t.equal(await statesOf('odd'), ' (10000 of 10000)')
-    t.equal(await statesOf('none'), ' (0 of 0)')
-  },
-)
+t.test('the list is counted if it is long, and bounded if it is malformed', async (t) => {
+  const { join, statesOf } = await clusterFor(t)
+  await join('long', { partitions: 500, status: 'active', names: ['eu'] }, ['us'])
+  t.equal(await statesOf('long'), 'eu:unassigned us:running (499 of 500)')
+  await join('odd', { partitions: 1e15, status: 7, round: -1, names: [{}], failing: 'x', hung: null })
+  t.equal(await statesOf('odd'), ' (10000 of 10000)')
+  t.equal(await statesOf('none'), ' (0 of 0)')
+})
 
 t.test('lists and metrics have pages and limits, and show only the groups that the caller may read', async (t) => {
   const { as, root, join } = await clusterFor(t)
