@@ -19,7 +19,9 @@ export async function scrapeProcess(t: Test): Promise<string> {
   await node.ready()
   // The metrics of jobs have samples only once a run has ended.
   const { text: grant } = await callCluster(`${node.url}/v1/locks/report/acquire`, { body: { once: 'monday' } })
-  await callCluster(`${node.url}/v1/locks/report/release`, { body: { token: JSON.parse(grant).token } })
+  await callCluster(`${node.url}/v1/locks/report/release`, {
+    body: { token: JSON.parse(grant).token, outcome: 'done' },
+  })
   // Likewise, those of partitions need a group with a worker.
   const { session } = JSON.parse((await callCluster(`${node.url}/v1/sessions`, { body: {} })).text)
   await callCluster(`${node.url}/v1/locks/orders%2Fworkers%2F${session}/acquire`, { body: { session } })
