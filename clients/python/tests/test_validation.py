@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import datetime
 import pickle
+from concurrent.futures import Future
 
 import pytest
 
@@ -147,6 +148,26 @@ async def test_a_coroutine_that_async_work_returns_without_awaiting_it_fails_the
 
     with rejected(TypeError, "^the work returned a coroutine"):
         await async_client.once(name, "only", work)
+
+
+async def test_an_unfinished_future_or_task_fails_the_call_and_its_attempt(client, async_client, operator, name):
+    task = asyncio.create_task(asyncio.Event().wait())
+
+    async def work(_lock):
+        return task
+
+    with rejected(TypeError, "^the work returned an unfinished Future"):
+        client.once(name, "only", lambda lock: Future(), retry_delay=0)
+    with rejected(TypeError, "^the work returned an unfinished Task"):
+        await async_client.once(name, "only", work, retry_delay=0)
+    assert operator.counted_failures(name) == [True, True]
+    task.cancel()
+
+
+def test_a_finished_future_is_a_result(client, name):
+    future = Future()
+    future.set_result(1)
+    assert client.once(name, "only", lambda lock: future).result is future
 
 
 def test_an_iterator_over_computed_values_is_a_result(client, name):

@@ -1,5 +1,7 @@
 """The context managers that `lock` and `try_lock` return. They are also decorators."""
 
+import asyncio
+import concurrent.futures
 import functools
 import inspect
 import weakref
@@ -152,6 +154,11 @@ def _reject_lazy(result: Result) -> Result:
         raise TypeError(
             f"the work returned a lazy {kind.__name__} object, which would run after the release: "
             "consume it in the work, for example with list()"
+        )
+    if isinstance(result, concurrent.futures.Future | asyncio.Future) and not result.done():
+        raise TypeError(
+            f"the work returned an unfinished {kind.__name__}, which would continue after the release: "
+            "wait for its result in the work"
         )
     return result
 
