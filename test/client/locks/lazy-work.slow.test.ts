@@ -1,4 +1,4 @@
-// Tests work that returns a generator or an observable.
+// Tests work that returns a generator, an iterator helper or an observable.
 import t from 'tap'
 import type { Test } from 'tap'
 import { EventEmitter } from 'node:events'
@@ -25,6 +25,13 @@ class Observable {
   '@@observable'(): this {
     return this
   }
+}
+
+/** The result of `iterator.map()`. Node.js 20 has no iterator helpers, so it gets an object with their tag. */
+function mappedRows(): unknown {
+  const map: unknown = Reflect.get(rows(), 'map')
+  if (typeof map === 'function') return Reflect.apply(map, rows(), [String])
+  return Object.create({ [Symbol.toStringTag]: 'Iterator Helper' })
 }
 
 async function startCluster(t: Test): Promise<TestCluster> {
@@ -129,10 +136,10 @@ for (const [method, call] of Object.entries(calls))
   t.test(`work of ${method} that returns a lazy result fails, and its lock is released`, async (t) => {
     const cluster = await startCluster(t)
     const observer = cluster.client()
-    for (const [number, create] of [rows, pages, () => new Observable()].entries()) {
+    for (const [number, create] of [rows, pages, mappedRows, () => new Observable()].entries()) {
       const name = `export-${number}`
       const message = new RegExp(
-        `the work of ${method}\\(\\) for ${name}\\S* returned an? (generator|observable), which`,
+        `the work of ${method}\\(\\) for ${name}\\S* returned an? (generator|lazy iterator|observable), which`,
       )
       await t.rejects(
         call(cluster, name, async () => create()),
