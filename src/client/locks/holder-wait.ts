@@ -10,7 +10,7 @@ import { warn } from '../shared/report.ts'
 import { listenTo, Stopper, whenAborted } from '../shared/stop-signal.ts'
 import type { EndOptions, Environment } from './context.ts'
 import type { LockLease } from './held-lease.ts'
-import type { RunningWork } from './running-work.ts'
+import type { RunningWork, WaitingMethod } from './running-work.ts'
 
 export interface Holders {
   readonly work: readonly RunningWork[]
@@ -41,12 +41,14 @@ export function graceTimersOf(environment: Environment): Timers {
 /** One close, which several calls can share. */
 export class HolderWait {
   readonly #environment: Environment
+  readonly #method: WaitingMethod
   readonly #notice: Timer
   readonly #limit = new Stopper()
   #awaited: readonly RunningWork[] = []
 
-  constructor(environment: Environment) {
+  constructor(environment: Environment, method: WaitingMethod = 'close') {
     this.#environment = environment
+    this.#method = method
     this.#notice = environment.setTimer(noticeAfterMs, () => this.#warnOfWait())
   }
 
@@ -70,7 +72,7 @@ export class HolderWait {
     ])
     timer.cancel()
     this.#notice.cancel()
-    for (const each of work) each.giveUp()
+    for (const each of work) each.giveUp(this.#method)
     leaveToExpire(locks.filter((lock) => lock.remainingMs() > 0))
   }
 
@@ -85,7 +87,7 @@ export class HolderWait {
   ): Promise<Result> {
     const giveUp = (): void => {
       if (!callers.some((work) => work.isRunning)) return this.#limit.stop()
-      for (const work of this.#awaited) if (!callers.includes(work)) work.giveUp()
+      for (const work of this.#awaited) if (!callers.includes(work)) work.giveUp(this.#method)
     }
     const timer = timeoutMs === undefined ? null : this.#environment.setTimer(timeoutMs, giveUp)
     const leave = signal === undefined ? null : listenTo(signal, giveUp)
@@ -102,8 +104,8 @@ export class HolderWait {
     const locks = this.#awaited.flatMap((work) => work.heldLocks)
     if (locks.length === 0) return
     warn(
-      `close() has waited ${noticeAfterMs / 1000} s for the work under ${listOf(locks)}, and keeps renewing until that work ` +
-        'returns. Make the work stop when its signal aborts, or pass timeoutMs to close()',
+      `${this.#method}() has waited ${noticeAfterMs / 1000} s for the work under ${listOf(locks)}, and keeps renewing until that work ` +
+        `returns. Make the work stop when its signal aborts, or pass timeoutMs to ${this.#method}()`,
     )
   }
 }

@@ -8,6 +8,9 @@ import type { LockLease } from './held-lease.ts'
 
 type Locks = readonly [LockLease, ...LockLease[]]
 
+/** The public methods that wait for work, as messages name them. */
+export type WaitingMethod = 'close' | 'resign'
+
 /** The work that encloses the current code, from the outermost to the innermost. */
 const enclosing = new AsyncLocalStorage<readonly RunningWork[]>()
 /** The running work of all clients in the process. */
@@ -63,14 +66,14 @@ export class RunningWork {
   }
 
   /** Stops renewing the locks without releasing them. Work that still runs at their deadline loses them as usual. */
-  giveUp(): void {
+  giveUp(method: WaitingMethod): void {
     if (!this.#isRunning || this.#isGivenUp) return
     const [held] = this.heldLocks
     // Few programs read the result of `close`, and `await using` discards it.
     if (held !== undefined)
       warn(
-        `lock ${held.name} is left to expire, because its work was still running when close() stopped waiting. ` +
-          'Wait for the work first, or pass a longer timeoutMs to close()',
+        `lock ${held.name} is left to expire, because its work was still running when ${method}() stopped waiting. ` +
+          `Wait for the work first, or pass a longer timeoutMs to ${method}()`,
       )
     this.#isGivenUp = true
     for (const lock of this.locks) lock.letExpire()

@@ -500,7 +500,11 @@ export interface Election extends AsyncDisposable {
   elected(): Promise<Lock>
   /** Campaigns again after `resign`. Does nothing if a campaign is already running. */
   campaign(): void
-  /** Gives up leadership, or leaves the queue if this candidate is not the leader. */
+  /**
+   * Gives up leadership, or leaves the queue if this candidate is not the leader. If the promise of `onElected` is
+   * pending, the leader's signal aborts, and the handover waits for that promise, unless `onElected` makes this call.
+   * After `timeoutMs`, if given, the call rejects with `closed` and leaves the term to expire.
+   */
   resign(options?: CallOptions): Promise<void>
 }
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
-import type { Lock, LockClient } from '../../../src/client/index.ts'
+import type { Election, Lock, LockClient } from '../../../src/client/index.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
 import { slowWork } from './job-fixture.ts'
 
@@ -69,7 +69,7 @@ for (const [form, start] of Object.entries(workForms)) {
     const results: unknown[] = []
     start(client, name, async () => {
       await cluster.sleep(100)
-      results.push(await Promise.race([client.close({ timeoutMs: 1000 })]))
+      results.push(await client.close({ timeoutMs: 1000 }))
       await work()
     })
     await cluster.advance(4 * ttlMs)
@@ -246,6 +246,52 @@ t.test('a session that its own work closes ends after that work', async (t) => {
   })
   await cluster.advance(10)
   t.equal(await isHeld(), false)
+})
+
+const resignations: Record<string, (election: Election, abort: AbortController) => unknown> = {
+  resign: (election) => election.resign(),
+  'the disposal of an election': (election) => election[Symbol.asyncDispose](),
+  'the signal of an election': (_election, abort) => abort.abort(),
+}
+
+for (const [form, resign] of Object.entries(resignations))
+  t.test(`${form} hands over only when onElected has returned`, async (t) => {
+    const { client, name, warnings, isHeld } = setUp(t)
+    const { work, finish } = slowWork()
+    const abort = new AbortController()
+    const election = client.elect(name, { onElected: work, signal: abort.signal })
+    const { signal } = await election.elected()
+    const resigned = resign(election, abort)
+    await cluster.advance(15_000 + 2 * ttlMs)
+    t.same([signal.aborted, election.office, await isHeld()], [true, null, true])
+    t.match(warnings(), ['resign() has waited 15 s for the work under lock L,'])
+    const closed = client.close()
+    finish()
+    await resigned
+    t.same([await closed, await isHeld()], [clean, false])
+  })
+
+t.test('resign with a limit leaves the term of running work to expire', async (t) => {
+  const { client, name, warnings, isHeld } = setUp(t)
+  const { work, finish } = slowWork()
+  const election = client.elect(name, { onElected: work })
+  await election.elected()
+  await t.rejects(cluster.until(election.resign({ timeoutMs: 500 })), { code: 'closed', message: /left to expire/ })
+  t.equal(await isHeld(), true)
+  t.match(warnings(), ['lock L is left to expire, because its work was still running when resign() stopped waiting'])
+  await cluster.advance(2 * ttlMs)
+  t.equal(await isHeld(), false)
+  finish()
+})
+
+t.test('a leader that resigns inside onElected hands over at once', async (t) => {
+  const { client, name, isHeld } = setUp(t)
+  const { work, finish } = slowWork()
+  const election: Election = client.elect(name, { onElected: () => election.resign().then(work) })
+  await election.elected()
+  await cluster.advance(100)
+  t.equal(await isHeld(), false)
+  finish()
 })
 
 t.test('the teardown of a test that forgot a release', async (t) => {
