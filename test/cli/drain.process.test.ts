@@ -36,6 +36,18 @@ t.test('a run finishes undisturbed after Ctrl-C, which signals the whole process
   t.match(await scheduler.ended, { signal: 'SIGINT', out: /^$/, err: /attempt 1: done\n$/ })
 })
 
+t.test('the drain also lets the leftover processes of a run finish', async (t) => {
+  const directory = temporaryDirectory(t)
+  const child = 'while kill -0 $$ 2>/dev/null; do sleep 0.05; done; echo $$ >pid; until [ -e go ]; do sleep 0.05; done'
+  const command = ['sh', '-c', `cd "$0"; (${child}; echo finished) &`, directory]
+  const scheduler = start(t, ['schedule', 'leftover', '@daily', '--catch-up', '48h', '--', ...command], here)
+  await pidIn(join(directory, 'pid'))
+  scheduler.signal('SIGTERM')
+  await scheduler.waitForError('draining')
+  writeFileSync(join(directory, 'go'), '')
+  t.match(await scheduler.ended, { signal: 'SIGTERM', out: 'finished\n', err: /attempt 1: done\n$/ })
+})
+
 t.test('a run that fails during the drain is reported, and left to another host', async (t) => {
   const { scheduler, finish } = await startRun(t, 'failed', ['--retry-delay', '0'])
   scheduler.signal('SIGTERM')

@@ -236,13 +236,14 @@ async function schedule(
         jitterMs: flags.jitter,
         startDeadlineMs: flags.startDeadline,
         maxAttempts: flags.maxAttempts,
-        // The runner drains, and aborts the signal afterward.
-        drainMs: 0,
         // The client's own errors name their runs, except for a shutdown.
         onError: (error) => runner.report(error, isHoldfastError(error) && error.code !== 'aborted' ? null : subject),
       },
     ),
   )
+  // The schedule drains without a limit, because the runner decides when the drain ends.
+  const { interrupted } = runner
+  interrupted.addEventListener('abort', () => RunningSchedule.interrupt(running, interrupted.reason))
   if (zoneWarning !== null) output.remark(zoneWarning)
   // The times depend on the job's history, and a signal must not have to wait for that read.
   void RunningSchedule.upcoming(running, nextRunsShown).then((times) => {

@@ -159,6 +159,13 @@ export class RunningSchedule implements Schedule {
     if (#loopEnded in schedule) await schedule.#loopEnded
   }
 
+  /** For the CLI: stops the schedule, and tells a run in progress to stop instead of letting it drain. */
+  static interrupt(schedule: Schedule, reason: unknown): void {
+    if (!(#interruption in schedule)) return
+    schedule.#beginStop()
+    schedule.#interruption.abort(reason)
+  }
+
   /** For the CLI: when the next runs are due. It waits for the first read, because recorded runs can change that. */
   static async upcoming(schedule: Schedule, count: number): Promise<readonly Date[]> {
     if (!(#firstRead in schedule)) return []
