@@ -7,4 +7,5 @@ const shared = { HOLDFAST_ENDPOINTS: (await ProcessCluster.start(t, 1)).node('n1
 
 testExample(t, 'shell-section', 'with holdfast run, 8 deposits make 8', shared)
 testExample(t, 'python', '12 increments make 12')
+testExample(t, 'http-session', 'released report', shared)
 testExample(t, 'python-workers', 'berta took over all 4 shards', shared)

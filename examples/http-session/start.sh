@@ -1,0 +1,3 @@
+#!/usr/bin/env bash
+# A session over plain HTTP, with Python's standard library.
+exec python3 -B "$(dirname "$0")/session.py"
