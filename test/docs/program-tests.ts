@@ -66,7 +66,7 @@ export const programTests: ByPageAndLanguage = {
   'reference/guards.md': { sql: postgres },
   'reference/jobs.md': { go },
   'reference/kubernetes.md': { sh: 'test/install/kubernetes/helm-upgrade.release.test.ts' },
-  'reference/migrating.md': { go },
+  'reference/migrating.md': { go, python: 'clients/python/tests/test_migrating.py' },
   'reference/redis-libraries.md': {
     sh: redisLibraries,
     js: redisLibraries,

@@ -1,0 +1,67 @@
+"""The ports on the page about migrating, each run as a program."""
+
+import contextlib
+import re
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from support.processes import REPOSITORY, python_environment
+from support.waiting import TIMEOUT, until
+
+
+def port_under(heading):
+    page = (REPOSITORY / "docs/reference/migrating.md").read_text()
+    [section] = [each for each in page.split("\n## ") if each.startswith(f"{heading}\n")]
+    [program] = re.findall(r"(?ms)^```python\n(.*?)^```$", section)
+    # A stall of the machine must not end a lease, and Ctrl-C must work even if the tests run in the background.
+    setup = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler)\n"
+    return setup + re.sub(r"ttl=\d+", "ttl=600", program)
+
+
+@pytest.fixture
+def start(url):
+    """A function that starts the port under a heading."""
+    with contextlib.ExitStack() as processes:
+
+        def start(heading, **variables):
+            environment = python_environment() | {"HOLDFAST_ENDPOINTS": url} | variables
+            command = [sys.executable, "-c", port_under(heading)]
+            process = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True)
+            processes.enter_context(process)
+            processes.callback(process.kill)
+            return process
+
+        yield start
+
+
+def test_kazoo_workers_see_the_live_members_and_join_again_after_a_loss(start, operator):
+    token = operator.acquire("invoices")
+    workers = {}
+    for name in "abc":
+        workers[name] = start("From kazoo", WORKER_NAME=name)
+        operator.wait_until_queued("invoices", len(workers))
+    sessions = {holder["owner"]: holder["session"] for holder in operator.holders("workers")}
+
+    workers["c"].kill()
+    for name in "ca":
+        operator.call("DELETE", f"/v1/sessions/{sessions[name]}")
+    until(lambda: [waiter["owner"] for waiter in operator.queue("invoices")] == ["b", "a"])
+    operator.send("release", "invoices", token=token)
+
+    assert "among ['b', 'a']" in workers["b"].communicate(timeout=TIMEOUT)[0]
+    assert re.fullmatch(r"starting again: .*\nsharing the invoices .*\n", workers["a"].communicate(timeout=TIMEOUT)[0])
+    assert operator.is_free("workers")
+
+
+def test_a_consul_leader_keeps_leading_on_every_tick_until_the_standby_takes_over(start, operator):
+    leader = start("From Consul")
+    first_tick = leader.stdout.readline()
+    standby = start("From Consul")
+    operator.wait_until_queued("service/billing/leader")
+    assert [leader.stdout.readline(), leader.stdout.readline()] == [first_tick] * 2
+
+    leader.send_signal(signal.SIGINT)
+    assert int(standby.stdout.readline().split()[-1]) > int(first_tick.split()[-1])
