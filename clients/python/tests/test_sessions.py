@@ -6,6 +6,7 @@ import threading
 import pytest
 
 import holdfast
+from support.processes import PROGRAMS, run_python
 from support.sessions import TTL, is_open, renew
 from support.waiting import TIMEOUT, in_thread, until
 
@@ -325,3 +326,10 @@ def test_a_closing_client_never_releases_a_manual_lock(client, session, operator
     session.close()
     assert is_open(operator, session) != is_released
     assert operator.is_free(name) == is_released
+
+
+def test_a_child_process_neither_uses_nor_closes_the_session_of_its_parent(url, name, monkeypatch):
+    monkeypatch.setenv("HOLDFAST_ENDPOINTS", url)
+    result = run_python("-W", "ignore::DeprecationWarning", PROGRAMS / "forked_session.py", name)
+    assert (result.returncode, result.stderr) == (0, "")
+    assert result.stdout.splitlines() == ["lock_lost session_ended", "1"]
