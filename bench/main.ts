@@ -32,6 +32,7 @@ import { measureJava } from './peers/java.ts'
 import { measureLanguages } from './peers/languages.ts'
 import { measureOverload } from './peers/overload.ts'
 import { measurePeers, measureRedisPort } from './peers/peers.ts'
+import { measureSessionLocks } from './peers/session-locks.ts'
 import { measureSlowLeader } from './peers/slow-leader.ts'
 import { measureThroughput } from './peers/throughput.ts'
 import { publish } from './publish.ts'
@@ -76,6 +77,12 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     about: "the Java client beside Curator's InterProcessMutex",
     defaults: { rounds: 5, loadSeconds: 1.5 },
     present: printTable('Callers', 'System', 'Client'),
+  },
+  'session-locks': {
+    measure: measureSessionLocks,
+    about: 'few and many locks with and without a session, beside the peers; --locks N, --only a language or system',
+    defaults: { loadSeconds: 1, locks: 10_000 },
+    present: printTable('Locks', 'Language', 'System', 'Client'),
   },
   access: {
     measure: measureAccess,
@@ -188,7 +195,7 @@ const { values: flags, positionals } = readFlags(
       build: { type: 'string', multiple: true },
     },
   },
-  Object.entries(benchmarks).map(([name, { about }]) => `  ${name.padEnd(12)} ${about}`),
+  Object.entries(benchmarks).map(([name, { about }]) => `  ${name.padEnd(13)} ${about}`),
 )
 
 // The exit handlers kill all child processes and remove their directories. Each process has its own handler.

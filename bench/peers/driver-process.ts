@@ -18,6 +18,11 @@ export interface DriverLoad {
   /** The first segment of the lock names. */
   readonly prefix: string
   readonly isContended: boolean
+  /**
+   * If given, each caller acquires this many locks of its own with a TTL of ten minutes, and then releases them. Each of
+   * those pairs gets an equal share of the time as its latency.
+   */
+  readonly locksPerCaller?: number
   /** Each caller completes at least one pair, even if this is 0. */
   readonly seconds: number
 }

@@ -8,10 +8,19 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager
+from typing import Protocol
 
 import holdfast
 
+HELD_TTL = 600
+
+
+class HeldLock(Protocol):
+    def release(self) -> object: ...
+
+
 LockFactory = Callable[[str, int], AbstractContextManager[object]]
+Acquire = Callable[[str], HeldLock]
 
 
 class Sample:
@@ -20,6 +29,7 @@ class Sample:
     def __init__(self, line: str) -> None:
         load = json.loads(line)
         self.callers = range(load["callers"])
+        self.locks_per_caller = load.get("locksPerCaller")
         self._prefix = load["prefix"]
         self._is_contended = load["isContended"]
         self._began = time.monotonic()
@@ -30,8 +40,12 @@ class Sample:
     def lock_name(self, caller: int) -> str:
         return f"{self._prefix}/one" if self._is_contended else f"{self._prefix}/client-{caller}"
 
-    def record_pair(self, began: float) -> None:
-        self._latencies_ms.append((time.monotonic() - began) * 1000)
+    def held_names(self, caller: int) -> list[str]:
+        return [f"{self.lock_name(caller)}-{number}" for number in range(self.locks_per_caller)]
+
+    def record_turn(self, began: float) -> None:
+        pairs = self.locks_per_caller or 1
+        self._latencies_ms.extend([(time.monotonic() - began) * 1000 / pairs] * pairs)
 
     def has_ended(self) -> bool:
         return time.monotonic() >= self._end
@@ -45,13 +59,18 @@ class Sample:
         print(json.dumps(result), flush=True)
 
 
-def serve_with_threads(lock_of: LockFactory) -> None:
+def serve_with_threads(lock_of: LockFactory, acquire: Acquire) -> None:
     def call(sample: Sample, caller: int) -> None:
         while True:
             began = time.monotonic()
-            with lock_of(sample.lock_name(caller), caller):
-                pass
-            sample.record_pair(began)
+            if sample.locks_per_caller:
+                locks = [acquire(name) for name in sample.held_names(caller)]
+                for lock in locks:
+                    lock.release()
+            else:
+                with lock_of(sample.lock_name(caller), caller):
+                    pass
+            sample.record_turn(began)
             if sample.has_ended():
                 return
 
@@ -63,13 +82,21 @@ def serve_with_threads(lock_of: LockFactory) -> None:
         sample.print_result()
 
 
-async def serve_with_tasks(client: holdfast.AsyncClient) -> None:
+async def serve_with_tasks(client: holdfast.AsyncClient, *, in_session: bool) -> None:
+    locker = await client.open_session() if in_session else client
+    options = {} if in_session else {"ttl": HELD_TTL}
+
     async def call(sample: Sample, caller: int) -> None:
         while True:
             began = time.monotonic()
-            async with client.lock(sample.lock_name(caller)):
-                pass
-            sample.record_pair(began)
+            if sample.locks_per_caller:
+                locks = [await locker.acquire(name, **options) for name in sample.held_names(caller)]
+                for lock in locks:
+                    await lock.release()
+            else:
+                async with locker.lock(sample.lock_name(caller)):
+                    pass
+            sample.record_turn(began)
             if sample.has_ended():
                 return
 
@@ -80,25 +107,35 @@ async def serve_with_tasks(client: holdfast.AsyncClient) -> None:
         sample.print_result()
 
 
-def connect_kazoo(addresses: list[str]) -> LockFactory:
+def serve_kazoo(addresses: list[str]) -> None:
     from kazoo.client import KazooClient
 
     client = KazooClient(",".join(addresses))
     client.start()
     # Each caller keeps its Lock objects, because a new one spends a request on checking its path.
-    return functools.cache(lambda name, _caller: client.Lock(f"/{name}"))
+    lock_of = functools.cache(lambda name, _caller: client.Lock(f"/{name}"))
+
+    def acquire(name: str) -> HeldLock:
+        lock = lock_of(name, 0)
+        lock.acquire()
+        return lock
+
+    serve_with_threads(lock_of, acquire)
 
 
 def main() -> None:
     library, *addresses = sys.argv[1:]
     endpoints = [address if "://" in address else f"http://{address}" for address in addresses]
     if library == "kazoo":
-        serve_with_threads(connect_kazoo(addresses))
-    elif library == "asyncio":
-        asyncio.run(serve_with_tasks(holdfast.AsyncClient(endpoints)))
+        serve_kazoo(addresses)
+    elif library in ("asyncio", "asyncio-session"):
+        asyncio.run(serve_with_tasks(holdfast.AsyncClient(endpoints), in_session=library == "asyncio-session"))
+    elif library == "blocking-session":
+        session = holdfast.Client(endpoints).open_session()
+        serve_with_threads(lambda name, _caller: session.lock(name), session.acquire)
     else:
         client = holdfast.Client(endpoints)
-        serve_with_threads(lambda name, _caller: client.lock(name))
+        serve_with_threads(lambda name, _caller: client.lock(name), functools.partial(client.acquire, ttl=HELD_TTL))
 
 
 if __name__ == "__main__":
