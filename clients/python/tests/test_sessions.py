@@ -54,7 +54,7 @@ def test_a_session_takes_every_kind_of_lock_and_releases_them_at_its_end(client,
         ]
         view = operator.get(f"/v1/sessions/{session.id}")
         assert (view["name"], view["ttlMs"], view["metadata"]) == ("indexer", 300_000, {"port": 80})
-        assert [each["actualMode"] for each in view["holds"]] == ["exclusive", "shared", "permits", *["exclusive"] * 2]
+        assert [each["mode"] for each in view["holds"]] == ["exclusive", "shared", "permits", *["exclusive"] * 2]
         assert [(each["owner"], each["metadata"]) for each in operator.holders(names[0])] == [("indexer", {"a": 1})]
         assert {lock.remaining() for lock in locks} == {session.remaining()}
     assert all(map(operator.is_free, names))
