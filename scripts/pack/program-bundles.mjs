@@ -31,8 +31,6 @@ export const bundling = {
   bundle: true,
   platform: 'node',
   target: 'node20',
-  // The main module of this package hides its imports from bundlers.
-  alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
   minifyWhitespace: true,
   minifySyntax: true,
   lineLimit: 120,
@@ -183,6 +181,8 @@ async function bundleProgram(outdir, options, plugin) {
   const { inputs } = await bundle(outdir, {
     ...asCommonJs,
     ...options,
+    // The main module of this package hides its imports from bundlers. Only bundlers can load its ES modules.
+    alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
     plugins: [{ name: plugin.name, setup: plugin }],
   })
   update(join(outdir, 'package.json'), '{ "type": "commonjs" }\n')
