@@ -91,7 +91,7 @@ function copyCli(directory) {
   cpSync(join(source, 'cli/main.js'), join(directory, 'src/cli/main.js'))
 }
 
-/** Keeps the package below a megabyte. Classes, public methods and top-level functions keep their names for stack traces. */
+/** Keeps the package at about a megabyte. Classes, public methods and top-level functions keep their names for stack traces. */
 async function shortenLocalNames(file) {
   const { target } = bundling
   // Node.js prints the line of an uncaught error, so lines must stay short enough to read.

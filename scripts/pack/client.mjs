@@ -1,5 +1,5 @@
 // Packs `holdfast-client`: the libraries and the CLI, without the server and its native addon. It is bundled to stay
-// below a megabyte, and has the same entry points as the package `holdfast`.
+// at about a megabyte, and has the same entry points as the package `holdfast`.
 import { spawnSync } from 'node:child_process'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

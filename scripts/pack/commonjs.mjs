@@ -58,7 +58,7 @@ export function copyDeclarations(names, directory) {
     .split('\n')
     .map((file) => relative(source, file))
   for (const file of files.filter((path) => !path.startsWith('..'))) {
-    // Indenting with tabs helps to keep `holdfast-client` below a megabyte.
+    // Indenting with tabs helps to keep `holdfast-client` at about a megabyte.
     const text = readFileSync(join(source, file), 'utf8').replaceAll(/(?<=^(?: {4})*) {4}/gm, '\t')
     mkdirSync(dirname(join(directory, file)), { recursive: true })
     writeFileSync(join(directory, file), text)
