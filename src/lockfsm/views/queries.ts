@@ -451,7 +451,8 @@ export function listLocks(
   for (const lock of range.rows) {
     if (only !== undefined && !isOfKind[only](state, lock)) continue
     const summary = summaryOf(state, lock)
-    if (summary.holders.length > 0 || summary.waitedMs !== undefined) {
+    const isGranted = summary.holders.length > 0 || summary.unclaimedCount !== undefined
+    if (isGranted || summary.waitedMs !== undefined) {
       if (locks.length >= page.limit) return { locks, next: locks.at(-1)?.lock ?? page.after }
       locks.push(summary)
     }

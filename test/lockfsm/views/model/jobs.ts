@@ -45,7 +45,7 @@ type JobFacts = ReturnType<typeof factsOf>
 function factsOf(records: Records, name: LockName) {
   const job = records.state.jobs.byName.get(name)
   const stored = [...(job?.runsByName.values() ?? [])].sort((a, b) => b.sequence - a.sequence)
-  const holder = records.holders(name).find(({ options }) => options.once !== null)
+  const holder = records.shownHolders(name).find(({ options }) => options.once !== null)
   const once = holder?.options.once ?? null
   const running = once && {
     name: once.run,

@@ -31,7 +31,7 @@ function checkLock(records: Records, name: LockName): void {
   }))
   compare(`lock ${name}`, viewLock(records.state, name), {
     ...summaryOf(records, name),
-    holders: records.holders(name).map((grant) => holderOf(records, grant)),
+    holders: records.shownHolders(name).map((grant) => holderOf(records, grant)),
     queue: records.queue(name).map((wait) => waiterOf(records, name, wait)),
     waitingForSeveral: multiLock.length === 0 ? undefined : waitingForSeveral,
   })
@@ -43,7 +43,8 @@ function summaryOf(records: Records, name: LockName) {
   return {
     lock: name,
     queueLength,
-    holderCount: records.holders(name).filter(({ options }) => options.mode !== 'exclusive').length || undefined,
+    holderCount: records.shownHolders(name).filter(({ options }) => options.mode !== 'exclusive').length || undefined,
+    unclaimedCount: records.holders(name).filter(records.isUnclaimed).length || undefined,
     severalCount: records.waiters(name).length - queueLength || undefined,
     withheldBy,
     pause: withheldBy === 'pause' ? {} : undefined,
@@ -100,6 +101,8 @@ function checkRequest(records: Records, request: Request): void {
   const view = viewRequest(records.state, address, options.identity)
   const elsewhere = viewRequest(records.state, { ...address, lock: asLockName('elsewhere') }, options.identity)
   compare('a request under another lock', elsewhere, null)
+  if (records.isUnclaimed(request))
+    return compare('an unclaimed request', view, { state: 'unclaimed', session, sequence, token: undefined })
   if (token !== null) return compare('a granted request', view, { state: 'granted', session, sequence, token })
 
   const blockedBy = busyLocksOf(records, request).map((name) => ({
@@ -121,7 +124,7 @@ function checkRequest(records: Records, request: Request): void {
 
 function firstHoldersOf(records: Records, name: LockName): readonly { token: number | null }[] {
   return records
-    .holders(name)
+    .shownHolders(name)
     .slice(0, 10)
     .map(({ token }) => ({ token }))
 }
@@ -131,7 +134,7 @@ function checkTokens(records: Records, name: LockName): void {
   const first = firstHoldersOf(records, name)
   for (const grant of records.grants(name)) {
     const named = { lock: name, token: asToken(Number(grant.token)) }
-    const valid = records.isLive(grant)
+    const valid = records.isLive(grant) && !records.isUnclaimed(grant)
     const isAdded = valid && !first.some(({ token }) => token === named.token)
     const holders = isAdded ? [...first, { token: named.token }] : first
     compare(`token ${named.token}`, checkToken(state, named), { valid, holders, ...endingOf(records, grant) })
@@ -144,7 +147,7 @@ function checkTokens(records: Records, name: LockName): void {
 
 /** A grant that has ended but is not removed yet has the reason of the operator who ended it. */
 function endingOf(records: Records, grant: Request) {
-  if (records.isLive(grant)) return { endedBy: undefined, reason: undefined }
+  if (records.isLive(grant)) return { endedBy: records.isUnclaimed(grant) ? 'unclaimed' : undefined, reason: undefined }
   const endedBy = grantEndReason(grant, records.state.time)
   const reasons: Partial<Record<string, string | null | undefined>> = {
     broken: records.state.breaks.find(({ lock }) => lock === grant.lock.name)?.reason,
@@ -173,7 +176,10 @@ function checkListings(records: Records, prefix: string): void {
   const { state } = records
   const names = records.names.filter((name) => name.startsWith(prefix))
   const isCandidate = (request: Request | undefined): boolean =>
-    request !== undefined && records.isLive(request) && 'value' in (JSON.parse(request.metadata ?? 'null') ?? {})
+    request !== undefined &&
+    records.isLive(request) &&
+    !records.isUnclaimed(request) &&
+    'value' in (JSON.parse(request.metadata ?? 'null') ?? {})
   const isElection = (name: LockName): boolean =>
     records.grants(name).some((grant) => grant.options.mode === 'exclusive' && isCandidate(grant))
   const filters = [
@@ -196,7 +202,10 @@ function checkListings(records: Records, prefix: string): void {
   }
 
   const eventsOf = (lock: LockName) => [
-    ...records.grants(lock).map((grant) => ({ type: isCooldown(grant) ? 'resting' : 'held', token: grant.token })),
+    ...records
+      .grants(lock)
+      .filter((grant) => !records.isUnclaimed(grant))
+      .map((grant) => ({ type: isCooldown(grant) ? 'resting' : 'held', token: grant.token })),
     ...records.queue(lock).map(({ sequence }) => ({ type: 'waiting', sequence })),
   ]
   compare('the state of a prefix', [...currentStateEvents(state, { prefix })], names.flatMap(eventsOf))

@@ -33,6 +33,14 @@ export class Records {
     return this.grants(name).filter(this.isLive)
   }
 
+  /** Whether the request has a grant that no response has reported, so that it will be reclaimed. */
+  readonly isUnclaimed = ({ token, reclaimAt }: Request): boolean =>
+    this.state.version >= 11 && token !== null && reclaimAt !== null
+
+  shownHolders(name: string): readonly Request[] {
+    return this.holders(name).filter((grant) => !this.isUnclaimed(grant))
+  }
+
   waiters(name: LockName): readonly Request[] {
     return this.requests.filter((request) => request.token === null && locksOf(request).includes(name))
   }

@@ -45,7 +45,7 @@ function checkSession(records: Records, session: Session): void {
   if (hasSessionEnded(session, state.time)) return compare('an ended session', slices, 'ended')
   const requests = records.requests.filter((request) => request.session === session)
   const holds = requests
-    .filter(({ token }) => token !== null)
+    .filter((request) => request.token !== null && !records.isUnclaimed(request))
     .map(({ lock, token, options }) => ({ lock: lock.name, token, mode: options.mode }))
     .sort((a, b) => Number(a.token) - Number(b.token))
   const waits = requests
