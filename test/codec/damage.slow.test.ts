@@ -106,7 +106,13 @@ function checkFields(value: unknown): void {
 /** Commands of earlier cluster versions lack these fields. */
 function isOptional(value: object, name: string): boolean {
   const kind = 'kind' in value ? value.kind : null
-  return (kind === 'announceSchedule' && name === 'expression') || (kind === 'changeLocks' && name === 'validity')
+  const optionalFields = [
+    'announceSchedule.expression',
+    'changeLocks.validity',
+    'release.lacksOutcome',
+    'pause.mayShorten',
+  ]
+  return optionalFields.includes(`${String(kind)}.${name}`)
 }
 
 const packr = new Packr({ useRecords: false })
