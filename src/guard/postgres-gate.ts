@@ -29,6 +29,7 @@ export interface GateOptions {
   readonly isPooled: boolean
 }
 
+/** Throws `invalid_option` if the connection cannot be gated. The transaction is then still open. */
 export function gateConnection(client: PostgresQueries, options: GateOptions): GatedConnection {
   const gate = new Gate(options.fence)
   const runner = queryRunnerOf(client)
@@ -181,22 +182,24 @@ function gateTypeOrm(
   if (isPooled) return { client, close }
   const view = viewOfRunner(gate, runner)
   if (client === runner) return { client: view, close }
-  return { client: isRepository(client) ? repositoryOn(view, client) : view.manager, close }
+  const copy = isRepository(client) ? repositoryOn(view, client) : view.manager
+  if (copy !== null) return { client: copy, close }
+  for (const restore of restorers) restore()
+  throw ungatedError('TypeORM cannot copy this repository', 'Pass its entity manager instead')
 }
 
 /**
- * Returns a copy of the caller's repository that uses `view`. TypeORM cannot copy a subclass whose constructor has other
- * parameters. The work then receives the original, which is gated only until the transaction has ended.
+ * Returns a copy of the caller's repository that uses `view`, or null if TypeORM cannot copy it, as for a subclass whose
+ * constructor has other parameters.
  */
-function repositoryOn(view: QueryRunner, repository: PostgresQueries): PostgresQueries {
+function repositoryOn(view: QueryRunner, repository: PostgresQueries): PostgresQueries | null {
   try {
     const copy = view.manager.withRepository(repository)
-    if (queryRunnerOf(copy) === view) return copy
+    return queryRunnerOf(copy) === view ? copy : null
   } catch {
     // The constructor has failed on TypeORM's arguments.
+    return null
   }
-  warnOfLateStatements('TypeORM cannot copy this repository', 'Or pass the entity manager instead of the repository')
-  return repository
 }
 
 /** Returns a view that keeps the gated methods when the caller's runner has got its own methods back. */
@@ -228,18 +231,11 @@ function intercept(object: object, name: string, interceptor: Interceptor): () =
     return interceptor((passed) => original.apply(this, passed), args)
   }
   if (!Reflect.set(object, name, replacement))
-    warnOfLateStatements('the methods of this connection are read-only', 'With pg-promise 10, set noLocking')
+    throw ungatedError('the methods of this connection are read-only', 'With pg-promise 10, set noLocking')
   return () => void Reflect.set(object, name, original)
 }
 
-const reportedCauses = new Set<string>()
-
-function warnOfLateStatements(cause: string, remedy: string): void {
-  if (reportedCauses.has(cause)) return
-  reportedCauses.add(cause)
-  process.emitWarning(
-    `guardedTransaction cannot reject statements that follow the end of the transaction, because ${cause}: ` +
-      `await every statement before the work returns or throws. ${remedy}`,
-    'HoldfastWarning',
-  )
+function ungatedError(cause: string, remedy: string): GuardError {
+  const why = `client: the guard could not reject statements that follow the end of the transaction, because ${cause}. ${remedy}`
+  return new GuardError('invalid_option', why)
 }

@@ -168,7 +168,13 @@ async function runTransaction<Client extends PostgresQueries, Result>(
   try {
     const { passed, control, transaction } = await begin(client, guarded)
     recordPassage(scope, passed, outers)
-    const gated = gateConnection(client, { transaction, fence, isPooled: scope.pool !== null })
+    let gated: GatedConnection
+    try {
+      gated = gateConnection(client, { transaction, fence, isPooled: scope.pool !== null })
+    } catch (error) {
+      await rollBack(control)
+      throw error
+    }
     let result: Result
     try {
       result = await runInScope(scope, () => work(gated.client as Client))

@@ -187,18 +187,18 @@ const promisedBranches: Readonly<Record<string, (task: Task) => Promise<unknown>
 for (const [name, branch] of Object.entries(promisedBranches))
   t.test(`${name} of pg-promise cannot outlive the transaction`, (t) => checkLateBranch<Task>(t, promised, branch))
 
-t.test('a read-only transaction, as in pg-promise 10, works with one warning', async (t) => {
-  const warnings = t.capture(process, 'emitWarning')
+t.test('a read-only transaction, as in pg-promise 10, is rejected, because it cannot be gated', async (t) => {
   const locked = pgPromise({ noWarnings: true, extend: (task) => void ('ctx' in task && Object.freeze(task)) })(
     server.url,
   )
   t.teardown(() => locked.$pool.end())
-  for (const id of [1, 2]) await guardedTransaction(locked, fence, (task) => task.none(insert(id)))
-  t.same(await stored(), [1, 2])
-  t.match(warnings.args(), { length: 1, 0: [/cannot reject statements/, 'HoldfastWarning'] })
+  const guarded = guardedTransaction(locked, fence, (task) => task.none(insert(1)))
+  await t.rejects(guarded, { code: 'invalid_option', message: /set noLocking/ })
+  await guardedTransaction(admin, fence, (client) => client.query(insert(2)))
+  t.same(await stored(), [2])
 })
 
-t.test("a repository with its own constructor works on the caller's query runner, with one warning", async (t) => {
+t.test("on the caller's query runner, a repository is rejected only if TypeORM cannot copy it", async (t) => {
   class OrdersOfManager extends Repository<Order> {
     constructor(manager: EntityManager) {
       super(order, manager)
@@ -209,13 +209,14 @@ t.test("a repository with its own constructor works on the caller's query runner
       super(runner.manager.getRepository(order).target, runner.manager)
     }
   }
-  const warnings = t.capture(process, 'emitWarning')
   await using runner = source.createQueryRunner()
+  const save = (orders: Repository<Order>) => orders.save({ id: 1 })
   for (const given of [new OrdersOfManager(runner.manager), new OrdersOfRunner(runner)]) {
-    await guardedTransaction(given, fence, (orders: Repository<Order>) => orders.save({ id: 1 }))
-    t.same(await stored(), [1])
+    await t.rejects(guardedTransaction(given, fence, save), { code: 'invalid_option', message: /cannot copy/ })
+    t.same([runner.isTransactionActive, await stored()], [false, []])
   }
-  t.match(warnings.args(), { length: 1, 0: [/cannot copy this repository/, 'HoldfastWarning'] })
+  await guardedTransaction(runner.manager.getRepository(order), fence, save)
+  t.same(await stored(), [1])
 })
 
 function subscribe(t: Test, subscriber: EntitySubscriberInterface): void {
