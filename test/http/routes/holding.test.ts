@@ -6,7 +6,6 @@ const member = await startOneMember()
 const { app } = member
 t.teardown(() => member[Symbol.asyncDispose]())
 
-const headers = { 'holdfast-api': '4' }
 const breakLock = (lock: string, body: object = {}) => post(app, lockPath(lock, 'break'), body)
 
 t.test('the holder of a broken lock receives the reason', async (t) => {
@@ -14,19 +13,13 @@ t.test('the holder of a broken lock receives the reason', async (t) => {
   const token = tokenOf(await acquire(app, 'x', { requestId, owner: 'billing-7' }))
   const broken = await breakLock('x', { reason: 'billing-7 hangs' })
   t.match(broken, { status: 200, body: { lock: 'x', ended: 1, holders: [{ owner: 'billing-7', token }] } })
-  const renewed = await ask(app, { method: 'POST', url: lockPath('x', 'renew'), headers, body: { token } })
+  const renewed = await post(app, lockPath('x', 'renew'), { token })
   isProblem(t, renewed, 'token_stale', { endedBy: 'broken', reason: 'billing-7 hangs' })
-  const checked = await ask(app, { method: 'POST', url: lockPath('x', 'check'), headers, body: { token } })
+  const checked = await post(app, lockPath('x', 'check'), { token })
   t.match(checked.body, { valid: false, endedBy: 'broken', reason: 'billing-7 hangs' })
   isProblem(t, await breakLock('x', { token }), 'token_stale')
   t.match((await breakLock('x')).body, { ended: 0, holders: { length: 0 } })
-
-  isProblem(t, await post(app, lockPath('x', 'renew'), { token }), 'token_stale', { endedBy: 'unknown' })
-  t.match(
-    (await get(app, `/v1/locks/x/requests/${requestId}`)).body,
-    { endedBy: 'unknown' },
-    'to earlier programs, too',
-  )
+  t.match((await get(app, `/v1/locks/x/requests/${requestId}`)).body, { endedBy: 'broken' })
 })
 
 t.test('a session learns with its next renewal that a lock was taken from it', async (t) => {
@@ -44,7 +37,7 @@ t.test('a lock can have a maximum hold time and a lock delay, both validated', a
   t.match(held.body, { ttlMs: 30_000 })
   t.ok(Number(held.body['validForMs']) < 5_000)
   await breakLock('short')
-  t.match((await ask(app, { method: 'GET', url: '/v1/locks/short', headers })).body, { holders: [{ mode: 'resting' }] })
+  t.match((await get(app, '/v1/locks/short')).body, { holders: [{ mode: 'resting' }] })
   const wrong = { maxHoldMs: 5_000, minHoldMs: 6_000 }
   isProblem(t, await acquire(app, 'other', wrong), 'invalid_request', { field: 'maxHoldMs' })
   isProblem(t, await acquire(app, 'other', { lockDelayMs: 3_600_001 }), 'invalid_request', { field: 'lockDelayMs' })

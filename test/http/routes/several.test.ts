@@ -1,5 +1,5 @@
 import t from 'tap'
-import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../../support/http/calling.ts'
+import { acquire, get, isProblem, lockPath, openSession, post, tokenOf } from '../../support/http/calling.ts'
 import { startOneMember } from '../../support/http/one-member.ts'
 
 const member = await startOneMember()
@@ -33,14 +33,10 @@ t.test(
     ])
 
     await post(app, lockPath('first', 'break'), { reason: 'stuck' })
-    const headers = { 'holdfast-api': '4' }
-    t.strictSame(
-      (await ask(app, { method: 'POST', url: '/v1/locks/release', headers, body: { locks, session } })).body,
-      {
-        released: [{ lock: 'accounts/2', token: token + 2 }],
-        stale: [{ lock: 'first', token: token + 1, endedBy: 'broken', reason: 'stuck' }],
-      },
-    )
+    t.strictSame((await post(app, '/v1/locks/release', { locks, session })).body, {
+      released: [{ lock: 'accounts/2', token: token + 2 }],
+      stale: [{ lock: 'first', token: token + 1, endedBy: 'broken', reason: 'stuck' }],
+    })
   },
 )
 

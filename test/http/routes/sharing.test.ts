@@ -1,15 +1,5 @@
 import t from 'tap'
-import {
-  acquire,
-  ask,
-  get,
-  isProblem,
-  lockPath,
-  openSession,
-  post,
-  release,
-  tokenOf,
-} from '../../support/http/calling.ts'
+import { acquire, get, isProblem, lockPath, openSession, post, release, tokenOf } from '../../support/http/calling.ts'
 import { startOneMember } from '../../support/http/one-member.ts'
 
 const member = await startOneMember()
@@ -24,8 +14,7 @@ t.test('readers share a lock and its fence, and each holder is shown with its mo
   t.match(first.body, { mode: 'shared', fence })
   t.match(second.body, { mode: 'shared', fence, token: Number })
   isProblem(t, await acquire(app, 'read'), 'lock_held')
-  const headers = { 'holdfast-api': '3' }
-  const shown = await ask(app, { method: 'GET', url: '/v1/locks/read', headers })
+  const shown = await get(app, '/v1/locks/read')
   t.match(shown.body, {
     holderCount: 2,
     holders: [
@@ -33,19 +22,9 @@ t.test('readers share a lock and its fence, and each holder is shown with its mo
       { mode: 'shared', fence },
     ],
   })
-  t.match((await ask(app, { method: 'GET', url: `/v1/sessions/${session}`, headers })).body, {
+  t.match((await get(app, `/v1/sessions/${session}`)).body, {
     holds: [{ lock: 'read', mode: 'shared' }],
   })
-})
-
-t.test('a client of an earlier API version reads every mode as exclusive', async (t) => {
-  const session = await openSession(app)
-  await acquire(app, 'old', { limit: 2, session })
-  await acquire(app, 'old', { mode: 'shared', session, waitMs: 60_000, pollMs: 0 })
-  t.match((await acquire(app, 'old')).body, { code: 'lock_held', holders: [{ mode: 'exclusive' }] })
-  t.match((await get(app, '/v1/locks/old')).body, { holders: [{ mode: 'exclusive' }], queue: [{ mode: 'exclusive' }] })
-  t.match((await get(app, `/v1/sessions/${session}`)).body, { holds: [{ mode: 'exclusive' }] })
-  t.match((await get(app, '/v1/locks?prefix=old')).body, { locks: [{ holders: [{ mode: 'exclusive' }] }] })
 })
 
 t.test('a semaphore grants permits up to its limit, on which all requests must agree', async (t) => {
