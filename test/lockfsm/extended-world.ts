@@ -1,6 +1,6 @@
 // Extends the histories of world.ts with the features that the reference model lacks: a quarantine, a version upgrade, identities
 // that choose the same request IDs, Redis keys, partition groups, and the fuzzer's commands of every other kind.
-import { asClusterTime, asClusterVersion, asLockName, asNodeId } from '../../src/base/ids.ts'
+import { asClusterTime, asLockName, asNodeId } from '../../src/base/ids.ts'
 import { asProcessEpoch, asRequestId, asTerm } from '../../src/base/ids.ts'
 import type { ClusterTime, ClusterVersion, LockName, NodeId, RequestId, Term } from '../../src/base/ids.ts'
 import { memberLockOf } from '../../src/base/partition-groups.ts'
@@ -80,7 +80,7 @@ export class ExtendedWorld {
 
   constructor(history: ExtendedHistory) {
     this.#history = history
-    this.firstVersion = history.upgradeAt === 0 ? newestClusterVersion : asClusterVersion(since.owners)
+    this.firstVersion = history.upgradeAt === 0 ? newestClusterVersion : since.holdingRules
     this.#world = new World(this.firstVersion)
   }
 

@@ -47,22 +47,16 @@ export const oldestServedVersion = asClusterVersion(10)
 
 /** The first cluster version that has each feature. */
 export const since = {
-  minHold: asClusterVersion(2),
   pollWithoutSession: asClusterVersion(2),
   releaseBlocks: asClusterVersion(3),
   holdingRules: asClusterVersion(4),
-  owners: asClusterVersion(4),
-  once: asClusterVersion(4),
-  multiLock: asClusterVersion(4),
   rejectionsChangeNothing: asClusterVersion(4),
   revoke: asClusterVersion(5),
   runHistory: asClusterVersion(5),
-  runPolicy: asClusterVersion(5),
   boundedWork: asClusterVersion(5),
   quotas: asClusterVersion(5),
   scopedRequestIds: asClusterVersion(5),
   multiplexedWaits: asClusterVersion(5),
-  schedules: asClusterVersion(6),
   awaitedGrantsFirst: asClusterVersion(6),
   cancelSparesGrants: asClusterVersion(6),
   checkedTransportChange: asClusterVersion(6),
