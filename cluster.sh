@@ -85,7 +85,7 @@ dir=$(canonical_path "$dir")
 size=0 http_base=${HOLDFAST_HTTP_BASE:-7100} peer_base=${HOLDFAST_PEER_BASE:-7200}
 [[ ! -f $dir/cluster ]] || read -r size http_base peer_base <"$dir/cluster"
 
-# Whether the cluster has ever started. After a port conflict, release 1.2.0 left a directory in which it has not.
+# Whether the cluster has ever started. A start that fails early can leave a directory in which it has not.
 is_bootstrapped() {
   local file
   for file in "$dir"/n[1-9]/founding; do [[ -f $file ]] && return 0; done

@@ -100,8 +100,8 @@ priorityClassName: ''
 podAnnotations: {}
 # Overrides fields of the pods' security context. fsGroup is 1000, except on OpenShift, which assigns it.
 podSecurityContext: {}
-# Whether Istio and Linkerd may inject their sidecars. The default is false for a new installation.
-allowSidecars: null
+# Whether Istio and Linkerd may inject their sidecars.
+allowSidecars: false
 
 # Set this if pods have only IPv6 addresses.
 ipv6: false

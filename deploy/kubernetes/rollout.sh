@@ -62,9 +62,7 @@ step() {
 # does, and the disruption budget keeps two evictions from passing the check at the same time.
 evict() {
   local name=$1 uid=$2 witness=$3 output
-  # An older release has no such command, so only the disruption budget protects the first step of its upgrade.
-  if ! output=$(kube exec "$witness" --container holdfast -- holdfast can-stop "$name" 2>&1) &&
-    [[ $output != *"unknown command 'can-stop'"* ]]; then
+  if ! output=$(kube exec "$witness" --container holdfast -- holdfast can-stop "$name" 2>&1); then
     obstacle="$name cannot be stopped: $output"
   else
     replace create "$name/eviction" "{\"apiVersion\": \"policy/v1\", \"kind\": \"Eviction\",

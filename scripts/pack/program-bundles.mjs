@@ -47,7 +47,6 @@ export async function bundlePrograms() {
 
 /** Returns the input files. */
 export async function bundleCli() {
-  // Running workers of earlier releases also find the watchdog by this name.
   const entryPoints = {
     ...cachedBundles,
     main: 'src/cli/main.ts',
@@ -57,8 +56,6 @@ export async function bundleCli() {
   // A cached bundle cannot use `import()`, so its loader passes it a replacement.
   const rewrite = (text) => text.replaceAll(/\bimport\((?=\s*")/g, 'importModule(')
   const inputs = await bundleProgram(cliDirectory, { entryPoints, rewrite }, loadOnDemand)
-  // A checkout that has built release 0.7.0 still has this bundle, which must not be packed.
-  rmSync(join(cliDirectory, 'renewal-worker.js'), { force: true })
   // npm makes only the installed command executable, and only once. Scripts also start the compiled one.
   for (const directory of [cliDirectory, 'build/src/cli']) makeExecutable(join(directory, 'main.js'))
   return inputs
@@ -97,8 +94,6 @@ async function bundleLibraries() {
     plugins: [{ name: embedWorker.name, setup: embedWorker }],
     rewrite: restoreClassNames,
   })
-  // A checkout that has built an earlier release still has these files, which must not be packed.
-  for (const name of ['renewal-worker.js', 'package.json']) rmSync(join(librariesDirectory, name), { force: true })
   // The name of a chunk changes with its content.
   for (const name of readdirSync(librariesDirectory))
     if (name.startsWith('chunk-') && !outputs.includes(name)) rmSync(join(librariesDirectory, name))
@@ -134,17 +129,12 @@ function bundleConsolePackages() {
   return bundle('build/bundled/console', { entryPoints: ['src/console/preact.js'], ...forBrowsers })
 }
 
-/** The page uses only some of these files. The others keep the URLs that earlier releases served. */
 function copySwaggerUi() {
   const scripts = ['swagger-ui-bundle.js', 'swagger-ui-standalone-preset.js']
-  const files = [
-    ...scripts.flatMap((name) => [name, `${name}.LICENSE.txt`]),
-    ...['swagger-ui.css', 'index.css', 'swagger-ui.js', 'oauth2-redirect.html', 'oauth2-redirect.js'],
-    ...['favicon-16x16.png', 'favicon-32x32.png'],
-  ]
+  const files = [...scripts.flatMap((name) => [name, `${name}.LICENSE.txt`]), 'swagger-ui.css', 'index.css']
   const outdir = 'build/bundled/swagger-ui'
   copy(outdir, { from: 'swagger-ui-dist', files })
-  // A node keeps the compressed files in memory. Running nodes of earlier releases read the others.
+  // A node keeps the compressed files in memory.
   for (const name of [...files, 'LICENSES.txt']) compress(join(outdir, name))
 }
 

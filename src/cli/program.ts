@@ -95,8 +95,7 @@ export async function createProgram(firstArgument?: string): Promise<Command> {
     .version(ownRelease, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'show this help')
     .exitOverride()
-    // Commander would print aliases in both places. Ours are former or guessed names that work, but stay hidden.
-    .configureHelp({ subcommandTerm, commandUsage: (command) => `${pathOf(command)} ${command.usage()}` })
+    .configureHelp({ subcommandTerm })
     .configureOutput({ writeOut, writeErr, outputError: () => {} })
     .addHelpText('after', firstSteps)
   const only = soleCommandFor(firstArgument)
@@ -108,7 +107,7 @@ export async function createProgram(firstArgument?: string): Promise<Command> {
   return program.helpCommand('help [command]', 'show help for a command')
 }
 
-/** Null if all commands are needed: for help, completion, an alias, or the suggestion after a typo. */
+/** Null if all commands are needed: for help, completion, or the suggestion after a typo. */
 function soleCommandFor(firstArgument = ''): string | null {
   if (firstArgument === '--version' || firstArgument === '-V') return 'version'
   const isCommand = Object.values(commandGroups).some((commands) => Object.hasOwn(commands, firstArgument))
@@ -118,8 +117,4 @@ function soleCommandFor(firstArgument = ''): string | null {
 /** The main help lists only command names, to leave one line for each summary. Subcommands show their arguments. */
 function subcommandTerm(command: Command): string {
   return command.parent?.parent ? new Help().subcommandTerm(command) : command.name()
-}
-
-function pathOf(command: Command): string {
-  return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`
 }

@@ -12,7 +12,7 @@ import { preferredLeadersMax } from '../codec/status-frame.ts'
 import type { RestorePolicy } from '../node/membership/restore.ts'
 import { readPortTls } from '../tls/flags.ts'
 import type { PortTls } from '../tls/flags.ts'
-import { hiddenOptions, logFormats, logLevels, options } from './flags.ts'
+import { logFormats, logLevels, options } from './flags.ts'
 import type { LogFormat, LogLevel } from './flags.ts'
 import { isLoopback } from './loopback.ts'
 import { readRedisPorts } from './redis-flags.ts'
@@ -87,7 +87,6 @@ export interface CompactionSizes {
   readonly heldBytesMax: number
 }
 
-const knownOptions = [...options, ...hiddenOptions]
 const nodeIdPattern = /^[A-Za-z0-9._-]{1,32}$/
 
 /** A flag or environment variable is missing or invalid. */
@@ -102,7 +101,10 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   // Treat an empty variable as unset, because Docker Compose passes unset variables as empty. Trimming removes the
   // carriage return that env files from Windows leave.
   const variable = (name: string): string | undefined => environment[name]?.trim() || undefined
-  const variableOf = (flag: string): string => knownOptions.find((known) => known.flag === flag)?.variable ?? ''
+  // Ignoring this safety setting would let the node bootstrap a new cluster in an empty directory.
+  if (variable('HOLDFAST_NEVER_FOUND') !== undefined)
+    throw new ConfigError('HOLDFAST_NEVER_FOUND is no longer supported: rename it to HOLDFAST_NO_BOOTSTRAP')
+  const variableOf = (flag: string): string => options.find((known) => known.flag === flag)?.variable ?? ''
   const given = (flag: string): string | null => flags[flag] ?? variable(variableOf(flag)) ?? null
   const text = (flag: string, defaultValue?: string): string => {
     const value = given(flag) ?? defaultValue
@@ -117,7 +119,6 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   const peerTls = readPortTls('peer', given, configError)
   const peerListen = parseAddress('peer-listen', text('peer-listen', formatAddress(own)))
   const isAlone = members.size === 1 && join.length === 0 && isLoopback(peerListen)
-  const bootstrapFlag = nameInUse(['no-bootstrap', 'never-found'], flags, given)
   const scheme = httpTls?.isRequired === true ? 'https' : 'http'
   const httpUrl = parseUrl('http-url', text('http-url', `${scheme}://${formatAddress(advertisedAddress(http, own))}`))
   const optionalAddress = (flag: string): Address | null =>
@@ -152,7 +153,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     restore: flags['restore'] ?? variable('HOLDFAST_RESTORE') ?? null,
     restorePolicy: readRestorePolicy(text),
     compaction: readCompaction(text),
-    noBootstrap: parseSwitch(bootstrapFlag, text(bootstrapFlag, 'false')),
+    noBootstrap: parseSwitch('no-bootstrap', text('no-bootstrap', 'false')),
     isDisposable: parseSwitch('disposable', text('disposable', 'false')),
     safeStop: parseSwitch('safe-stop', text('safe-stop', 'false')),
     fullStopAfterMs: parseFullStop(text('full-stop-after-ms', '120000')),
@@ -164,7 +165,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
 
 /** Throws for an invalid path, and returns a warning for each suspicious one. */
 function checkPaths(given: (flag: string) => string | null): readonly string[] {
-  return knownOptions.flatMap(({ flag, value }) => {
+  return options.flatMap(({ flag, value }) => {
     const path = value === 'file' || value === 'dir' ? given(flag) : null
     if (path === null) return []
     const mistake = pathMistake(path)
@@ -214,15 +215,6 @@ function readRestorePolicy(text: (flag: string, defaultValue: string) => string)
   }
 }
 
-/** Selects which name of a renamed flag to read. Flags win over variables, and then the new name over the old one. */
-function nameInUse(
-  names: readonly [current: string, former: string],
-  flags: Readonly<Record<string, string | undefined>>,
-  given: (flag: string) => string | null,
-): string {
-  return names.find((name) => flags[name] !== undefined) ?? names.find((name) => given(name) !== null) ?? names[0]
-}
-
 /** Reads this node's id and the peer addresses. `text` reads a required flag, and `given` an optional one. */
 function readMembers(
   text: (flag: string) => string,
@@ -256,8 +248,8 @@ function parseJoinAddress(part: string): Address {
 
 function parseFlags(args: readonly string[]): Readonly<Record<string, string | undefined>> {
   try {
-    const known = Object.fromEntries(knownOptions.map(({ flag }) => [flag, { type: 'string' as const }]))
-    const switches = knownOptions.filter(({ value }) => value === null).map(({ flag }) => `--${flag}`)
+    const known = Object.fromEntries(options.map(({ flag }) => [flag, { type: 'string' as const }]))
+    const switches = options.filter(({ value }) => value === null).map(({ flag }) => `--${flag}`)
     const isAlone = (arg: string, position: number): boolean =>
       switches.includes(arg) && (args[position + 1] ?? '-').startsWith('-')
     const valued = args.map((arg, position) => (isAlone(arg, position) ? `${arg}=true` : arg))

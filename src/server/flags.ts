@@ -259,9 +259,6 @@ const optionGroups: Readonly<Record<string, readonly Option[]>> = {
 
 export const options: readonly Option[] = Object.values(optionGroups).flat()
 
-/** Released names that still work, but are not documented. `--never-found` is now `--no-bootstrap`. */
-export const hiddenOptions = [{ flag: 'never-found', variable: 'HOLDFAST_NEVER_FOUND', value: null }] as const
-
 /** The text that `--help` prints. Commander formats it, as it does for the other commands, but does not parse flags. */
 export function usage(): string {
   const command = new Command('holdfast serve').description(

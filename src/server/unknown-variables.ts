@@ -1,7 +1,7 @@
 // Finds environment variables that look like settings but are none. A misspelled variable is otherwise ignored, and the
 // node runs with the default. Only names are reported, because a value may be a secret.
 import { closest } from 'fastest-levenshtein'
-import { hiddenOptions, options } from './flags.ts'
+import { options } from './flags.ts'
 
 /** Variables of the client, of `holdfast run` and of `cluster.sh`, which often share an environment with a node. */
 const otherVariables =
@@ -14,7 +14,7 @@ const nameLengthMax = 100
 
 /** Returns one warning for each unknown `HOLDFAST_*` variable. */
 export function unknownVariableWarnings(environment: Readonly<Record<string, string | undefined>>): readonly string[] {
-  const known = new Set([...options, ...hiddenOptions].map(({ variable }) => variable))
+  const known = new Set(options.map(({ variable }) => variable))
   const isInjected = (name: string): boolean => `${serviceVariable.exec(name)?.[1]}_SERVICE_HOST` in environment
   return Object.keys(environment)
     .filter((name) => holdfastPrefix.test(name) && !known.has(name) && !otherVariables.test(name) && !isInjected(name))

@@ -200,7 +200,7 @@ t.test('top does not report an unresponsive cluster when it is terminated during
 })
 
 t.test('on a terminal, top uses the alternate screen and leaves it at the end', async (t) => {
-  const command = [process.execPath, program, 'top', '--every', '100ms']
+  const command = [process.execPath, program, 'top', '--interval', '100ms']
   // Enable colors, even if the test's environment disables them.
   const { NO_COLOR: _plain, ...env } = process.env
   const pty = spawnOnTerminal(command, { env: { ...env, ...here, TERM: 'xterm' } })

@@ -48,7 +48,7 @@ t.test(
       code: 117,
       err: /given up after attempt 1.*exit code 7.*holdfast retry-run/,
     })
-    t.match(await holdfast(t, ['forget', 'report'], here), { code: 112 })
+    t.match(await holdfast(t, ['forget-run', 'report'], here), { code: 112 })
     t.match(await holdfast(t, ['forget-run', 'report', 'a day'], here), { code: 0 })
     const { out: token } = await holdfast(t, ['acquire', '--once', 'a day', 'report'], here)
     await holdfast(t, ['release', '--failed', '--cause', 'no disk', 'report', token.trim()], here)

@@ -139,7 +139,7 @@ t.test('pause stops new grants and says why, and resume tells what is still paus
 
   t.match(await run('resume', 'deploy/test'), { code: 117, err: /nothing was done. deploy\/ is still paused/ })
   t.match(await run('resume', 'deploy/'), { code: 0, out: 'resumed deploy/\n', err: /deploy\/prod is still paused/ })
-  t.match(await run('unpause', 'deploy/test'), { code: 0, out: /was not paused/ })
+  t.match(await run('resume', 'deploy/test'), { code: 0, out: /was not paused/ })
   t.match(await run('acquire', 'deploy/test', '--wait', '0'), { code: 0 })
 })
 

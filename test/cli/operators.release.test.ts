@@ -24,7 +24,7 @@ async function open(name: string, lock?: string): Promise<string> {
 t.test('transfer-leader makes the named member the leader, and rejects a non-member', async (t) => {
   const [{ id } = { id: '' }] = await cluster.followers()
   t.match(await holdfast(t, ['transfer-leader', id], here), { code: 0, out: `${id} is the leader\n` })
-  t.match(await holdfast(t, ['transfer', 'n9'], here), { code: 112, err: /n9 is not a member/ })
+  t.match(await holdfast(t, ['transfer-leader', 'n9'], here), { code: 112, err: /n9 is not a member/ })
 })
 
 t.test('close-sessions closes the sessions that match all filters, and requires at least one filter', async (t) => {
@@ -143,7 +143,7 @@ t.test(
   async (t) => {
     await cluster.node('n3').stop()
     await cluster.leader()
-    t.match(await holdfast(t, ['transfer', 'n3'], here), {
+    t.match(await holdfast(t, ['transfer-leader', 'n3'], here), {
       code: 117,
       err: /n3 is not a voter, or is not reachable from n[12]/,
     })
@@ -169,7 +169,7 @@ t.test(
     await node.exited()
     const args = /holdfast (replace(?:-disk)? n3 \w+)/.exec(node.log)?.[1]?.split(' ') ?? []
     t.match(await holdfast(t, args, here), { code: 0, out: /start it again/ })
-    node.start({ 'never-found': 'true', 'disk-low-bytes': String(1024 ** 5), 'memory-bytes': String(8 * 2 ** 20) })
+    node.start({ 'no-bootstrap': 'true', 'disk-low-bytes': String(1024 ** 5), 'memory-bytes': String(8 * 2 ** 20) })
     for (const each of cluster.nodes)
       await until('its limit is known', async () =>
         JSON.stringify(await each.view()).includes(`"limitBytes":${8 * 2 ** 20}`),

@@ -1,4 +1,4 @@
-// Tests the diagnostics of a node whose cluster is not bootstrapped, including `--never-found`.
+// Tests the diagnostics of a node whose cluster is not bootstrapped, including `--no-bootstrap`.
 import { holdfast } from '../support/processes/command-line.ts'
 import { call, callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import t from 'tap'
@@ -37,7 +37,7 @@ t.test(
 )
 
 t.test(
-  'with --never-found a node serves existing data, and explains why it does not with an empty directory',
+  'with --no-bootstrap a node serves existing data, and explains why it does not with an empty directory',
   async (t) => {
     const cluster = await ProcessCluster.start(t, 1)
     const node = cluster.node('n1')
@@ -46,7 +46,7 @@ t.test(
     const before = await take('a')
     await node.stop()
 
-    node.start({ 'never-found': 'true', data: `${node.directory}-not-mounted` })
+    node.start({ 'no-bootstrap': 'true', data: `${node.directory}-not-mounted` })
     await until('it says why', async () => node.log.includes('check that the disk is mounted'))
     t.match(await call(`${node.url}/readyz`, { method: 'GET' }), { status: 503, body: { detail: /--no-bootstrap/ } })
     const { err } = await holdfast(t, ['status', '--endpoints', node.url])
@@ -55,7 +55,7 @@ t.test(
     await node.stop()
     t.equal(node.log.match(/member of cluster/g)?.length, 1)
 
-    node.start({ 'never-found': 'true', 'log-level': 'debug', 'log-format': 'text' })
+    node.start({ 'no-bootstrap': 'true', 'log-level': 'debug', 'log-format': 'text' })
     await node.ready()
     t.equal(await take('b'), before + 1)
     await node.stop()

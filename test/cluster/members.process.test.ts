@@ -43,8 +43,8 @@ t.test('B90 status fails for nodes of two clusters, though each has a leader', a
 
 t.test('operator commands do nothing if the endpoints belong to two clusters', async (t) => {
   const commands = [
-    ['transfer'],
-    ['replace', 'n1', 'a'.repeat(32)],
+    ['transfer-leader'],
+    ['replace-disk', 'n1', 'a'.repeat(32)],
     ['backup', t.testdir()],
     ['close-sessions', 's-1'],
     ['finalize-upgrade'],

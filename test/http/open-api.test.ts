@@ -413,13 +413,11 @@ t.test('the page finds its files from each of its paths', async (t) => {
   t.has(await app.inject('/docs/static/index.html'), { statusCode: 302, headers: { location: '../' } })
 })
 
-t.test('/docs/static has the files that it had in 0.5.0, and nothing of the directories above it', async (t) => {
-  const scripts = ['ui', 'ui-bundle', 'ui-standalone-preset', 'initializer'].map((name) => `swagger-${name}.js`)
+t.test('/docs/static has the files of the page, and nothing of the directories above it', async (t) => {
+  const scripts = ['ui-bundle', 'ui-standalone-preset', 'initializer'].map((name) => `swagger-${name}.js`)
   for (const [type, names] of [
-    [/^\w+\/javascript/, [...scripts, 'oauth2-redirect.js']],
+    [/^\w+\/javascript/, scripts],
     [/^text\/css/, ['swagger-ui.css', 'index.css']],
-    [/^text\/html/, ['oauth2-redirect.html']],
-    [/^image\/png/, ['favicon-16x16.png', 'favicon-32x32.png']],
     [/^image\/svg/, ['logo.svg']],
   ] as const)
     for (const name of names) {

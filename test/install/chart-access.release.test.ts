@@ -1,5 +1,5 @@
-// Checks that the Helm chart rejects or points out an access secret that a cluster would ignore, and that every
-// installation of 0.5.0 still upgrades. A mock of the API server on loopback answers the chart's lookups.
+// Checks that the Helm chart rejects or points out an access secret that a cluster would ignore. A mock of the API
+// server on loopback answers the chart's lookups.
 import t from 'tap'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -80,7 +80,7 @@ t.test('a change of the access secret that would have no effect is rejected', as
   t.match(await render(generated, useOwn), /^Error.*access.existingSecret would have no effect/)
   t.match(await render(own, 'access.existingSecret=other'), /^Error.*access.existingSecret would have no effect/)
   t.match(await render(own, 'access.replicated=true'), /^Error.*keys that the chart generates would have no effect/)
-  for (const installation of [generated, own])
+  for (const installation of [generated, own, switched])
     t.match(await render(installation, `${useOwn},access.replicated=false`), /^Error.*cannot be turned off/)
   t.match(await render(generated, 'access.replicated=false'), /^Error.*cannot be turned off/)
 })
@@ -89,7 +89,7 @@ t.test('an installation whose secret is read only once can be upgraded, with a w
   const warning = /^NOTES:.*WARNING: .* the secret own at most once/s
   for (const installation of [null, own, generated])
     t.match(await render(installation, `${useOwn},access.replicated=true`), warning)
-  for (const values of [useOwn, `${useOwn},access.replicated=false`]) t.match(await render(switched, values), warning)
+  t.match(await render(switched, useOwn), warning)
 })
 
 t.test('an installation with generated keys can be upgraded without the record of its replication', async (t) => {

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import type * as Client from '../../src/client/index.ts'
-import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
+import { newestClusterVersion, oldestServedVersion } from '../../src/lockfsm/state/version.ts'
 import { build as compileCurrent, root } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 
@@ -78,6 +78,11 @@ export function releaseOf(version: string): Build {
 
 export function isAtLeast(build: Build, version: string): boolean {
   return build.version.localeCompare(version, 'en', { numeric: true }) >= 0
+}
+
+/** The cluster version at which the current build serves the data of a release, until the upgrade is finalized. */
+export function versionAfterOpening(release: Build): number {
+  return Math.max(release.clusterVersion, oldestServedVersion)
 }
 
 export const recordCommand = 'npm run build && node build/test/released/record.js'

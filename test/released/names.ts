@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { current, fileOf, startScript } from './builds.ts'
 import type { Build } from './builds.ts'
-import { removedPackageNames, removedTypes } from './removed-names.ts'
+import { removedCommands, removedPackageNames, removedTypes } from './removed-names.ts'
 import { entryPoints, filesOf, missingNames, packageNames } from './surface.ts'
 
 async function helpOf(...command: readonly string[]): Promise<string> {
@@ -49,6 +49,11 @@ function typeAssertions(release: Build): string {
   return lines.join('\n')
 }
 
+function belongsToRemovedCommand(name: string): boolean {
+  const [, command = ''] = /^(?:command|flag) holdfast (\S+)/.exec(name) ?? []
+  return removedCommands.includes(command)
+}
+
 /** One name from each source, to prove that the sources are read. */
 const samples = [
   ...['method ./client LockClient.acquire', 'flag holdfast run --ttl VALUE'],
@@ -62,7 +67,8 @@ export async function testNamesOf(t: Test, release: Build): Promise<void> {
     const released = await packageNames(release, nodeHelp)
     const currentNames = await packageNames(current, await helpOf(fileOf(current, 'main.js')))
     t.same(missingNames(samples, released), [])
-    t.same(missingNames(released, currentNames).toSorted(), removedPackageNames.toSorted())
+    const missing = missingNames(released, currentNames).filter((name) => !belongsToRemovedCommand(name))
+    t.same(missing.toSorted(), removedPackageNames.toSorted())
   })
 
   await t.test('the exported types keep their fields and values', async (t) => {

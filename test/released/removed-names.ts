@@ -1,11 +1,18 @@
 // The public names of the latest release that the current build lacks on purpose, as surface.ts spells them. The upgrade
 // notes in the changelog must list them too.
 
-/** Exports, commands, flags, exit codes and variables. */
-export const removedPackageNames: readonly string[] = []
+/** The flags of these commands are gone with them. */
+export const removedCommands: readonly string[] = ['transfer', 'replace', 'forget', 'unpause']
+
+/** Exports, flags, exit codes and variables. */
+export const removedPackageNames: readonly string[] = [
+  'flag holdfast top --every VALUE',
+  'flag holdfast watch --every VALUE',
+  'flag holdfast elect --every VALUE',
+]
 
 /** Exported types. */
-export const removedTypes: readonly string[] = []
+export const removedTypes: readonly string[] = ['Tried', 'Closed', 'Broken', 'SeveralWaiter', 'Ran', 'Watched']
 
 /** Routes, fields, values and metrics. */
 export const removedServedNames: readonly string[] = []

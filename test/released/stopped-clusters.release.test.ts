@@ -6,7 +6,7 @@ import type { Test } from 'tap'
 import { tokenIn } from '../support/processes/http-client.ts'
 import { backUp, completeRun, expectRestore, expectRunDone } from './backups.ts'
 import type { Backup } from './backups.ts'
-import { current, isAtLeast, releases } from './builds.ts'
+import { current, isAtLeast, releases, versionAfterOpening } from './builds.ts'
 import type { Build } from './builds.ts'
 import { frequentCheckpoints, MixedCluster } from './mixed-cluster.ts'
 import type { Member } from './mixed-cluster.ts'
@@ -14,7 +14,6 @@ import { storeRecords, storeTombstones } from './records.ts'
 import type { Records } from './records.ts'
 
 t.setTimeout(3_600_000)
-const options = { timeout: 600_000 }
 
 /** Every change of a storage format came with a new cluster version, so the first release of each stands for the others. */
 const formats = releases.filter(({ clusterVersion }, index) => clusterVersion !== releases[index - 1]?.clusterVersion)
@@ -68,11 +67,13 @@ async function expectRecovery(t: Test, { release, cluster: old, backup }: OldClu
   t.ok(tokenIn(await member.post(`${backup.lock}/acquire`)) > backup.token, 'fencing tokens keep growing')
 }
 
-async function expectWholeCluster(t: Test, { cluster, checkpointed, logged, tombstones }: OldCluster): Promise<void> {
+async function expectWholeCluster(t: Test, old: OldCluster): Promise<void> {
+  const { release, cluster, checkpointed, logged, tombstones } = old
   const quorum = [cluster.member(0), cluster.member(1)]
   const late = cluster.member(2)
   for (const member of quorum) member.start(current)
   for (const member of quorum) await member.ready()
+  t.equal(await cluster.member(0).version(), versionAfterOpening(release), 'the upgrade is not finalized yet')
   await tombstones.check(t, cluster.member(0))
 
   late.start(current)
@@ -99,7 +100,7 @@ async function expectFinalization(t: Test, { cluster, checkpointed, logged, back
 
 for (const release of formats) {
   for (const [ending, end] of Object.entries(endings)) {
-    t.test(`a ${ending} cluster of ${release.version}`, options, async (t) => {
+    t.test(`a ${ending} cluster of ${release.version}`, { timeout: 600_000 }, async (t) => {
       const old = await fillCluster(t, release)
       await Promise.all(old.cluster.members.map(end))
       await t.test('is recovered from one of its data directories', (t) => expectRecovery(t, old))

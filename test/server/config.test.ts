@@ -191,22 +191,25 @@ t.test('a certificate turns on TLS for a port, and TLS is required unless config
   for (const [flags, message] of wrong) t.throws(() => readConfig([...least, ...flags], {}), new ConfigError(message))
 })
 
-for (const [flag, variable] of [
-  ['--no-bootstrap', 'HOLDFAST_NO_BOOTSTRAP'],
-  ['--never-found', 'HOLDFAST_NEVER_FOUND'],
-] as const)
-  t.test(`${flag} works alone, with a value and as a variable, and a typo does not turn it off`, async (t) => {
-    for (const args of [
-      [flag, ...least],
-      [...least, flag],
-      [...least, flag, 'true'],
-    ])
-      t.equal(readConfig(args, {}).noBootstrap, true)
-    t.equal(readConfig(least, { [variable]: 'True' }).noBootstrap, true)
-    for (const overridden of ['HOLDFAST_NO_BOOTSTRAP', 'HOLDFAST_NEVER_FOUND'])
-      t.equal(readConfig([...least, `${flag}=false`], { [overridden]: '1' }).noBootstrap, false)
-    t.throws(() => readConfig(least, { [variable]: 'ture' }), new RegExp(`${flag}: "ture" is not one of true`))
-  })
+t.test('--no-bootstrap works alone, with a value and as a variable, and a typo does not turn it off', async (t) => {
+  const flag = '--no-bootstrap'
+  for (const args of [
+    [flag, ...least],
+    [...least, flag],
+    [...least, flag, 'true'],
+  ])
+    t.equal(readConfig(args, {}).noBootstrap, true)
+  t.equal(readConfig(least, { HOLDFAST_NO_BOOTSTRAP: 'True' }).noBootstrap, true)
+  t.equal(readConfig([...least, `${flag}=false`], { HOLDFAST_NO_BOOTSTRAP: '1' }).noBootstrap, false)
+  t.throws(() => readConfig(least, { HOLDFAST_NO_BOOTSTRAP: 'ture' }), /--no-bootstrap: "ture" is not one of true/)
+})
+
+t.test('the former names of --no-bootstrap are rejected instead of ignored', async (t) => {
+  const rejection = { code: 'config', message: /rename it to HOLDFAST_NO_BOOTSTRAP/ }
+  t.throws(() => readConfig(least, { HOLDFAST_NEVER_FOUND: 'true' }), rejection)
+  t.throws(() => readConfig([...least, '--never-found'], {}), { code: 'config', message: /--never-found/ })
+  t.equal(readConfig(least, { HOLDFAST_NEVER_FOUND: '' }).noBootstrap, false, 'an empty variable is unset')
+})
 
 t.test('a joining node needs its own address, and accepts member addresses in several formats', async (t) => {
   const read = (...args: string[]) => readConfig(['--id', 'n4', ...args], {})

@@ -20,7 +20,7 @@ t.test('a misspelled variable gets a warning with the nearest name, and without 
 })
 
 t.test('variables of the node, the client and other programs get no warning', async (t) => {
-  t.same(warningsFor('HOLDFAST_ID', 'HOLDFAST_NEVER_FOUND', 'HOLDFAST_KEY_FILE', 'HOLDFAST_HTTP_BASE', 'PATH'), [])
+  t.same(warningsFor('HOLDFAST_ID', 'HOLDFAST_NO_BOOTSTRAP', 'HOLDFAST_KEY_FILE', 'HOLDFAST_HTTP_BASE', 'PATH'), [])
 })
 
 t.test('variables that Kubernetes injects for a service get no warning, unless there is no such service', async (t) => {

@@ -2,18 +2,13 @@
 
 {{/*
 Takes the root, the pods' name and their annotations. A sidecar would cut off a pod that waits for a safe stop, and keep a
-backup job from finishing. An installation that has allowed sidecars so far may depend on them, and keeps them.
+backup job from finishing.
 */}}
 {{- define "holdfast.podMetadata" -}}
 {{- $root := first . }}
 {{- $labels := dict "app.kubernetes.io/name" (index . 1) }}
 {{- $annotations := last . | default dict | deepCopy }}
-{{- $allowsSidecars := $root.Values.allowSidecars }}
-{{- if not (kindIs "bool" $allowsSidecars) }}
-{{- $installed := lookup "apps/v1" "StatefulSet" $root.Release.Namespace (include "holdfast.name" $root) }}
-{{- $allowsSidecars = and $installed (not (dig "spec" "template" "metadata" "labels" "sidecar.istio.io/inject" "" $installed)) }}
-{{- end }}
-{{- if not (or $allowsSidecars (pick $annotations "sidecar.istio.io/inject" "linkerd.io/inject")) }}
+{{- if not (or $root.Values.allowSidecars (pick $annotations "sidecar.istio.io/inject" "linkerd.io/inject")) }}
 {{- $_ := set $labels "sidecar.istio.io/inject" "false" }}
 {{- $_ := set $annotations "linkerd.io/inject" "disabled" }}
 {{- end -}}

@@ -46,8 +46,7 @@
 {{- if and (dig "status" "readyReplicas" 0 $running) (include "holdfast.hasReplicatedIdentities" $) }}
 {{- $isRecorded := include "holdfast.hasRecordedReplication" $ }}
 {{- $isMounted := and .access.existingSecret (eq .access.existingSecret (include "holdfast.mountedAccessSecret" $)) }}
-{{- /* The chart of 0.5.0 let an installation switch to such a secret. That one must still upgrade, so the notes warn instead. */}}
-{{- if and (eq (toString .access.replicated) "false") (not (and $isMounted $isRecorded)) }}
+{{- if eq (toString .access.replicated) "false" }}
 {{- fail "access.replicated cannot be turned off, because the cluster already replicates its identities" }}
 {{- end }}
 {{- if and .access.existingSecret (not $isMounted) (not .access.replicated) }}

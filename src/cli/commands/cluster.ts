@@ -22,7 +22,7 @@ const isPreferredLeader = shapeOf({ member: isString, waitMs: isCount })
 
 export function addTransferLeader(program: Command): void {
   const command = withExamples(
-    program.command('transfer-leader').alias('transfer'),
+    program.command('transfer-leader'),
     'holdfast transfer-leader n2',
     'holdfast transfer-leader     # to any other voter',
   )
@@ -48,7 +48,7 @@ export function addTransferLeader(program: Command): void {
 
 export function addReplaceDisk(program: Command): void {
   const command = withExamples(
-    program.command('replace-disk').alias('replace'),
+    program.command('replace-disk'),
     'holdfast replace-disk n2 019b52c1f3a07d4e8c2b6f10a9e35d77',
   )
     .summary('readmit a member that has lost its data')

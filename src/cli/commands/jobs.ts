@@ -206,7 +206,7 @@ function remarkOnState(output: Output, { schedule, pause }: Partial<JobStatus>):
 
 export function addForgetRun(program: Command): void {
   const command = withExamples(
-    program.command('forget-run').alias('forget'),
+    program.command('forget-run'),
     'holdfast forget-run backup 2026-12-24',
     'holdfast forget-run --all backup',
   )

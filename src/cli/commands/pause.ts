@@ -71,7 +71,7 @@ export function addPause(program: Command): void {
 }
 
 export function addResume(program: Command): void {
-  const command = withExamples(program.command('resume').alias('unpause'), 'holdfast resume deploy/')
+  const command = withExamples(program.command('resume'), 'holdfast resume deploy/')
     .summary('end a pause')
     .description(
       'End the pause that has exactly this scope, and grant its locks to their waiters in order. Other pauses and a quarantine stay in effect. Exits with 117 if only pauses with other scopes cover these locks.',

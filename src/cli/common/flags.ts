@@ -92,10 +92,7 @@ export function plainText(text: string): string {
 }
 
 export function intervalOption(description: string): Option {
-  const option = new Option('--every, --interval <duration>', description)
-  // `--every` is the released name. Help and errors print `flags`, so it stays hidden.
-  option.flags = '--interval <duration>'
-  return option.default(1000, '1s').argParser(duration({ minMs: 100 }))
+  return new Option('--interval <duration>', description).default(1000, '1s').argParser(duration({ minMs: 100 }))
 }
 
 /** Returns a flag parser that converts a duration within the range to milliseconds. */

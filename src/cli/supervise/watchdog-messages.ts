@@ -1,5 +1,4 @@
 // The line-based protocol from `run` to its watchdog. If the pipe closes without a `done` message, `run` was killed.
-//
 import type { Instant } from '../../client/internal.ts'
 import { isMark } from './process-tree.ts'
 import type { Leader, TrackedProcess } from './process-tree.ts'

@@ -57,6 +57,3 @@ export interface SyncEvent extends Identified {
    */
   readonly type: 'reset' | 'synced'
 }
-
-/** @deprecated Use `WatchTarget`. */
-export type Watched = WatchTarget

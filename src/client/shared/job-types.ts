@@ -95,6 +95,3 @@ export interface Schedule extends AsyncDisposable {
    */
   stop(): Promise<void>
 }
-
-/** @deprecated Use `OnceResult`. */
-export type Ran<Result> = OnceResult<Result>

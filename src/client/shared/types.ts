@@ -4,7 +4,7 @@
 // `exactOptionalPropertyTypes`.
 import type { Mode, RunOutcome } from '../../base/enums.ts'
 import type { HoldfastError } from './errors.ts'
-import type { HeldRun, Holder, MultiLockWaiter } from './status-types.ts'
+import type { HeldRun, Holder } from './status-types.ts'
 
 /**
  * What the client does when a lock is lost, either because no renewal succeeded before its deadline or because the
@@ -529,15 +529,3 @@ export interface CloseResult {
   /** Everything whose release was not confirmed; empty after a clean close. */
   readonly unconfirmed: readonly Unconfirmed[]
 }
-
-/** @deprecated Use `TryResult`. */
-export type Tried<Result> = TryResult<Result>
-
-/** @deprecated Use `CloseResult`. */
-export type Closed = CloseResult
-
-/** @deprecated Use `BreakResult`. */
-export type Broken = BreakResult
-
-/** @deprecated Use `MultiLockWaiter`. */
-export type SeveralWaiter = MultiLockWaiter

@@ -33,11 +33,11 @@ await run(
 )
 const releaseLock = await holdLock(run, as('billing'))
 
-t.test('an upgrade keeps the access file in force, and leaves sidecars allowed', async (t) => {
+t.test('an upgrade keeps the access file in force', async (t) => {
   await addKey('search')
   const notes = await upgrade('--set-file access.file=access.json --set join=true,tls.extraHosts={locks.example}')
   t.match(notes, 'the certificate in use does not name locks.example')
-  t.notMatch(await run('kubectl -n holdfast get statefulset holdfast -o yaml'), /REPLICATE|inject/)
+  t.notMatch(await run('kubectl -n holdfast get statefulset holdfast -o yaml'), /REPLICATE/)
   t.match(await run(`${as('search')}; holdfast whoami`), 'search')
 })
 
