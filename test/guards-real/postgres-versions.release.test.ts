@@ -1,4 +1,4 @@
-// Tests the guard's SQL on the oldest and the newest PostgreSQL, and together with the guards of earlier releases.
+// Tests the guard's SQL on the oldest and the newest PostgreSQL, and together with the guards of the latest release.
 import { execFileSync } from 'node:child_process'
 import { cpSync, chmodSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,7 +7,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import type * as Guard from '../../src/guard/index.ts'
 import { pythonEnvironment, pythons } from '../python/python.ts'
-import { current, fileOf, pythonPathOf, releaseOf } from '../released/builds.ts'
+import { current, fileOf, latestRelease, pythonPathOf } from '../released/builds.ts'
 import type { Build } from '../released/builds.ts'
 import { root } from '../support/compiled.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
@@ -61,37 +61,37 @@ async function testGuards(t: Test, build: Build, url: string): Promise<void> {
   t.equal(printed, 'written\nstale\n')
 }
 
-async function testReleases(t: Test, server: PostgresServer): Promise<void> {
+async function testLatestRelease(t: Test, server: PostgresServer): Promise<void> {
   const admin = await server.connect()
   await admin.query('CREATE ROLE application LOGIN')
   const direct = server.url.replace('holdfast@', 'application@')
   const urls = { directly: direct, 'behind PgBouncer': await startPgBouncer(t, server, 'application') }
 
-  for (const release of ['0.9.0', '1.0.0', '1.3.0'].map(releaseOf)) {
-    const earlier = await guardOf(release)
-    const ours = await guardOf(current)
-    await admin.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public; CREATE TABLE ledger (n int)')
-    await earlier.installPostgresGuard(admin)
-    await admin.query(`GRANT USAGE ON SCHEMA public TO application; GRANT INSERT ON ledger TO application;
+  const earlier = await guardOf(latestRelease)
+  const ours = await guardOf(current)
+  await admin.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public; CREATE TABLE ledger (n int)')
+  await earlier.installPostgresGuard(admin)
+  await admin.query(`GRANT USAGE ON SCHEMA public TO application; GRANT INSERT ON ledger TO application;
       GRANT SELECT, INSERT, UPDATE ON holdfast_tokens TO application`)
-    for (const [route, url] of Object.entries(urls))
-      await t.test(`our libraries work on the SQL of ${release.version}, ${route}`, (t) => testGuards(t, current, url))
+  for (const [route, url] of Object.entries(urls))
+    await t.test(`our libraries work on the SQL of ${latestRelease.version}, ${route}`, (t) =>
+      testGuards(t, current, url),
+    )
 
-    await ours.installPostgresGuard(admin)
-    await admin.query("SELECT holdfast_require_guard('ledger', 'ledger')")
-    await earlier.installPostgresGuard(admin)
-    for (const [route, url] of Object.entries(urls)) {
-      await t.test(`the installer and the libraries of ${release.version} work on our SQL, ${route}`, async (t) => {
-        await testGuards(t, release, url)
-        const pool = new pg.Pool({ connectionString: url })
-        const write = 'INSERT INTO ledger VALUES (1)'
-        for (let round = 0; round < 4; round++) {
-          await t.resolves(pool.query(`SELECT holdfast_guard_transaction('ledger', ${token}, '30s'); ${write}`))
-          await t.rejects(pool.query(write), { code: 'LK428' })
-        }
-        await pool.end()
-      })
-    }
+  await ours.installPostgresGuard(admin)
+  await admin.query("SELECT holdfast_require_guard('ledger', 'ledger')")
+  await earlier.installPostgresGuard(admin)
+  for (const [route, url] of Object.entries(urls)) {
+    await t.test(`the installer and the libraries of ${latestRelease.version} work on our SQL, ${route}`, async (t) => {
+      await testGuards(t, latestRelease, url)
+      const pool = new pg.Pool({ connectionString: url })
+      const write = 'INSERT INTO ledger VALUES (1)'
+      for (let round = 0; round < 4; round++) {
+        await t.resolves(pool.query(`SELECT holdfast_guard_transaction('ledger', ${token}, '30s'); ${write}`))
+        await t.rejects(pool.query(write), { code: 'LK428' })
+      }
+      await pool.end()
+    })
   }
 }
 
@@ -101,6 +101,6 @@ for (const version of [13, 18]) {
     await t.test('tables that require the guard', (t) => testRequiredGuard(t, server))
     await t.test('limits for a stalled holder', (t) => testStallLimits(t, server))
     await t.test('omitted and dropped tokens', (t) => testTokenProtection(t, server))
-    await t.test('earlier releases, for a role that owns nothing', (t) => testReleases(t, server))
+    await t.test('the latest release, for a role that owns nothing', (t) => testLatestRelease(t, server))
   })
 }

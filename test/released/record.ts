@@ -2,6 +2,7 @@
 // a recording again, delete it first.
 import { mkdirSync } from 'node:fs'
 import t from 'tap'
+import { hasRecordedGuards, recordGuards } from '../guards-real/recordings.ts'
 import { play } from './behavior/play.ts'
 import { isRecorded, scenarios, stepsOf, writeRecording } from './behavior/recordings.ts'
 import { latestRelease as release, recordingOf } from './builds.ts'
@@ -11,6 +12,7 @@ t.setTimeout(0)
 
 mkdirSync(recordingOf(release, ''), { recursive: true })
 if (!hasRecordedData(release)) t.test(`data of ${release.version}`, { timeout: 0 }, (t) => recordData(t, release))
+if (!hasRecordedGuards(release)) t.test(`guards of ${release.version}`, { timeout: 0 }, (t) => recordGuards(t, release))
 for (const scenario of scenarios.filter((name) => !isRecorded(name)))
   t.test(`${scenario}.txt on ${release.version}`, { timeout: 0 }, async (t) => {
     writeRecording(scenario, await play(t, release, stepsOf(scenario)))

@@ -1,38 +1,17 @@
-// Upgrades the guards that an earlier release has installed, and lets that release install its own again afterwards.
+// Upgrades the guards that the latest release has installed, and lets that release install its own again afterwards.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type pg from 'pg'
+import t from 'tap'
 import type { Test } from 'tap'
 import * as current from '../../src/guard/index.ts'
-import { fileOf, isAtLeast } from '../released/builds.ts'
-import type { Build } from '../released/builds.ts'
+import { fileOf, latestRelease } from '../released/builds.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { startPostgres } from './postgres-server.ts'
 
 type Guard = typeof current
 
 const stale = { code: 'token_stale', details: { highest: 34 } }
-
-export async function testUpgradeFrom(t: Test, release: Build, client: pg.Client): Promise<void> {
-  const earlier: Guard = await import(fileOf(release, 'guard/index.js'))
-  await t.test('PostgreSQL', (t) => testPostgres(t, earlier, client))
-  await t.test('a fence directory keeps its token', (t) => testFile(t, earlier, join(temporaryDirectory(t), 'file')))
-  if (isAtLeast(release, '1.1.0')) {
-    await t.test('a fence directory of the protocol for NFS keeps its token', async (t) => {
-      const path = join(temporaryDirectory(t), 'file')
-      mkdirSync(`${path}.fence`)
-      writeFileSync(`${path}.fence/nfs`, '')
-      await testFile(t, earlier, path)
-    })
-  }
-  await t.test('the directory of fileTokens keeps its tokens', async (t) => {
-    const folder = temporaryDirectory(t)
-    await earlier.fileTokens({ folder }).admit({ resource: 'orders', token: 34 })
-    t.same(await current.fileTokens({ folder }).admit({ resource: 'orders', token: 33 }), {
-      kind: 'stale',
-      highest: 34,
-    })
-  })
-}
 
 async function testPostgres(t: Test, earlier: Guard, client: pg.Client): Promise<void> {
   const pass = (guard: Guard, token: number): Promise<unknown> =>
@@ -76,3 +55,18 @@ async function testFile(t: Test, earlier: Guard, path: string): Promise<void> {
   await t.rejects(earlier.guardedReplace({ path, token: 34 }, 'stale'), { code: 'token_stale' })
   t.equal(String(await earlier.guardedRead({ path, token: 35 })), 'current', 'the earlier release ignores a turn')
 }
+
+t.setTimeout(600_000)
+
+const released: Guard = await import(fileOf(latestRelease, 'guard/index.js'))
+
+t.test('PostgreSQL', async (t) => testPostgres(t, released, await (await startPostgres(t)).connect()))
+
+t.test('a fence directory keeps its token', (t) => testFile(t, released, join(temporaryDirectory(t), 'file')))
+
+t.test('a fence directory of the protocol for NFS keeps its token', async (t) => {
+  const path = join(temporaryDirectory(t), 'file')
+  mkdirSync(`${path}.fence`)
+  writeFileSync(`${path}.fence/nfs`, '')
+  await testFile(t, released, path)
+})
