@@ -132,6 +132,7 @@ export const suites = [
       releases,
       debian('python3'),
       oldestPython,
+      javaClient,
       go,
       debian('gcc'),
       optional(debianLibraries(['libc6-dev'])),

@@ -78,6 +78,15 @@ export class MixedCluster {
     return { endpoints, ...(credentials && { caFile: credentials.caFile, key: credentials.adminKey }) }
   }
 
+  /** The environment variables with which the CLI and every client connect. */
+  get clientVariables(): Readonly<Record<string, string>> {
+    const { endpoints, caFile, key } = this.clientOptions
+    return {
+      HOLDFAST_ENDPOINTS: endpoints.join(),
+      ...(caFile && key ? { HOLDFAST_CA_FILE: caFile, HOLDFAST_KEY: key } : {}),
+    }
+  }
+
   /** What `call` needs to connect. */
   get callOptions(): HttpCall {
     const { credentials } = this
@@ -92,11 +101,7 @@ export class MixedCluster {
 
   /** Starts the CLI of a build, connected to this cluster. */
   startCli(build: Build, args: readonly string[]) {
-    const { endpoints, caFile, key } = this.clientOptions
-    const started = startScript([fileOf(build, 'cli/main.js'), ...args], {
-      HOLDFAST_ENDPOINTS: endpoints.join(),
-      ...(caFile && key ? { HOLDFAST_CA_FILE: caFile, HOLDFAST_KEY: key } : {}),
-    })
+    const started = startScript([fileOf(build, 'cli/main.js'), ...args], this.clientVariables)
     this.#t.teardown(() => started.child.kill('SIGKILL'))
     return started
   }
