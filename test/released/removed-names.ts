@@ -9,6 +9,8 @@ export const removedPackageNames: readonly string[] = [
   'flag holdfast top --every VALUE',
   'flag holdfast watch --every VALUE',
   'flag holdfast elect --every VALUE',
+  'flag holdfast watch --interval VALUE',
+  'flag holdfast elect --interval VALUE',
 ]
 
 /** Exported types. */
