@@ -66,7 +66,11 @@ export const programTests: ByPageAndLanguage = {
   'reference/guards.md': { sql: postgres },
   'reference/jobs.md': { go },
   'reference/kubernetes.md': { sh: 'test/install/kubernetes/helm-upgrade.release.test.ts' },
-  'reference/migrating.md': { go, python: 'clients/python/tests/test_migrating.py' },
+  'reference/migrating.md': {
+    java: 'test/java/curator-port.release.test.ts',
+    go,
+    python: 'clients/python/tests/test_migrating.py',
+  },
   'reference/redis-libraries.md': {
     sh: redisLibraries,
     js: redisLibraries,

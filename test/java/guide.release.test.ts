@@ -84,6 +84,7 @@ for (const { major, java } of [jdk(17), jdk(25)]) {
 
     const { child, nextLine } = startProgram(t, [...command, 'Guide'], env)
     let missing = ['importing a.csv', 'leader: 10.0.0.7', 'announcing', 'report for', 'shard 11']
+    missing.push('indexing with fencing token', 'indexers/10.0.0.8 is in zone b')
     const exit = once(child, 'exit')
     for (let line = await nextLine(); line !== null; line = await nextLine()) {
       missing = missing.filter((text) => !line.includes(text))

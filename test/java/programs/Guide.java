@@ -4,6 +4,7 @@ import holdfast.*;
 import holdfast.testing.StubLock;
 import java.time.*;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 /** Calls the methods of the guide, which the test inserts. Its workers run until stdin ends. */
@@ -24,6 +25,10 @@ public class Guide {
     new Guide().lostLockStopsTheWork();
     try (var client = HoldfastClient.create()) {
       importAll(client, List.of("a.csv"));
+      index(client, "10.0.0.7");
+      try (var other = client.mutex("indexers/10.0.0.8").withMetadata(Map.of("zone", "b")).acquire()) {
+        printIndexers(client);
+      }
       campaign(client, "10.0.0.7");
       startJobs(client);
       // THE SCHEDULE

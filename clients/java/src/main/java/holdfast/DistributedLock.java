@@ -2,7 +2,9 @@ package holdfast;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Duration;
+import java.util.Map;
 import java.util.Optional;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -42,6 +44,24 @@ public interface DistributedLock {
    * without a limit.
    */
   DistributedLock withMaxWait(Duration maxWait);
+
+  /**
+   * Attaches data to each grant, which other clients can read with {@link HoldfastClient#inspect}.
+   * The values are strings, numbers, booleans, null, or collections and maps of these. It is
+   * limited to 4 KiB of JSON.
+   */
+  default DistributedLock withMetadata(Map<String, ?> metadata) {
+    throw new UnsupportedOperationException();
+  }
+
+  /**
+   * Calls a listener as soon as a request is queued, and then at most every three seconds if its
+   * position has changed. It is not called if the lock is free. It runs in the waiting thread, and
+   * must return quickly, because the request is not polled meanwhile. Its exceptions are logged.
+   */
+  default DistributedLock withQueueListener(Consumer<? super QueuePosition> listener) {
+    throw new UnsupportedOperationException();
+  }
 
   /**
    * Waits for the lock, calls the work in this thread, and then releases the lock. A release that

@@ -2,6 +2,8 @@ package holdfast;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Duration;
+import java.util.Map;
+import java.util.function.Consumer;
 
 /** A lock that several holders share, each with some of its permits. */
 @CheckReturnValue
@@ -23,4 +25,14 @@ public interface DistributedSemaphore extends DistributedLock {
 
   @Override
   DistributedSemaphore withMaxWait(Duration maxWait);
+
+  @Override
+  default DistributedSemaphore withMetadata(Map<String, ?> metadata) {
+    throw new UnsupportedOperationException();
+  }
+
+  @Override
+  default DistributedSemaphore withQueueListener(Consumer<? super QueuePosition> listener) {
+    throw new UnsupportedOperationException();
+  }
 }

@@ -30,6 +30,11 @@ public interface Election {
    */
   Election withValue(String value);
 
+  /** Like {@link DistributedLock#withQueueListener}, for each campaign. */
+  default Election withQueueListener(Consumer<? super QueuePosition> listener) {
+    throw new UnsupportedOperationException();
+  }
+
   /**
    * Passes the worker's errors, such as a {@link WorkFailedException}, to a handler instead of the
    * log. It gets one at a time, while the worker continues.

@@ -9,6 +9,15 @@ public interface Grant extends StopSignal {
   long token();
 
   /**
+   * Returns the sequence number of the request, which the cluster assigned when it arrived. A lock
+   * serves its waiters in that order. It is 0 for a partition or a stub. Never use it for fencing,
+   * because a multi-lock can be overtaken by a later request.
+   */
+  default long sequence() {
+    return 0;
+  }
+
+  /**
    * Returns the fencing token for a guarded write, which equals {@link #token}.
    *
    * @throws IllegalStateException for a read lock or a semaphore, whose holders would fence each

@@ -6,6 +6,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 
@@ -18,8 +19,8 @@ import javax.net.ssl.SSLContext;
  * }
  * }</pre>
  *
- * <p>Its methods send no request. They return immutable descriptions, which can be kept and reused.
- * A name has 1 to 512 bytes of UTF-8.
+ * <p>The methods that return a lock, an election, a job or a group send no request. They return
+ * immutable descriptions, which can be kept and reused. A name has 1 to 512 bytes of UTF-8.
  */
 public interface HoldfastClient extends AutoCloseable {
   /**
@@ -75,6 +76,51 @@ public interface HoldfastClient extends AutoCloseable {
   /** Returns a group of up to 1,000 named partitions. */
   PartitionGroup partitionGroup(String name, Collection<String> partitions);
 
+  /** Like {@link #openSession(Duration)}, with a TTL of 30 seconds. */
+  default HoldfastSession openSession() throws InterruptedException {
+    return openSession(Duration.ofSeconds(30));
+  }
+
+  /**
+   * Opens a session, which the client renews until it is closed or lost.
+   *
+   * @param ttl how long the session and its locks outlive a crashed process, from one second to one
+   *     day
+   * @throws ClusterUnavailableException after the client's {@linkplain Builder#timeout timeout}
+   */
+  default HoldfastSession openSession(Duration ttl) throws InterruptedException {
+    return openSession(ttl, Map.of());
+  }
+
+  /**
+   * Like {@link #openSession(Duration)}, and attaches {@linkplain DistributedLock#withMetadata
+   * metadata} to the session, which operators can see.
+   */
+  default HoldfastSession openSession(Duration ttl, Map<String, ?> metadata)
+      throws InterruptedException {
+    throw new UnsupportedOperationException();
+  }
+
+  /**
+   * Reads all holders and waiters of a lock. It reads long lists in pages, between which the lock
+   * can change.
+   *
+   * @throws HoldfastException with the code {@code invalid_request}, if the lock has more than 100
+   *     holders or waiters, and a node is older than release 2.0.0
+   */
+  default LockDetails inspect(String name) throws InterruptedException {
+    throw new UnsupportedOperationException();
+  }
+
+  /**
+   * Reads all locks whose names start with the prefix, in byte order of their names. A lock exists
+   * while it is held, waited for or in cooldown. The client reads one page at a time, so the result
+   * is not one snapshot.
+   */
+  default List<LockSummary> list(String prefix) throws InterruptedException {
+    throw new UnsupportedOperationException();
+  }
+
   /**
    * Closes the client, regardless of interrupts. It never hands over a lock under running work.
    *
@@ -91,6 +137,10 @@ public interface HoldfastClient extends AutoCloseable {
    *       warning.
    *   <li>The client ends its threads and connections.
    * </ol>
+   *
+   * <p>A {@link HoldfastSession} is closed once its last lock is released. If a {@link HeldLock}
+   * remains in it, the whole session is left to expire. Close the session first to release that
+   * lock.
    *
    * <p>In the thread of the client's own work or callbacks, this method returns at once, and the
    * steps run in the background.

@@ -9,6 +9,11 @@ public interface MultiGrant extends StopSignal {
   /** Returns the grants in the order of {@link MultiLock#names}. */
   List<Grant> grants();
 
+  /** Returns the {@linkplain Grant#sequence sequence number} that all the grants have. */
+  default long sequence() {
+    return grants().get(0).sequence();
+  }
+
   /** Returns the grant of one of the locks. */
   default Grant grant(String lockName) {
     return grants().stream()

@@ -3,7 +3,9 @@ package holdfast;
 import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -39,6 +41,16 @@ public interface MultiLock {
    * without a limit.
    */
   MultiLock withMaxWait(Duration maxWait);
+
+  /** Like {@link DistributedLock#withMetadata}, for all locks. */
+  default MultiLock withMetadata(Map<String, ?> metadata) {
+    throw new UnsupportedOperationException();
+  }
+
+  /** Like {@link DistributedLock#withQueueListener}. A multi-lock has no position. */
+  default MultiLock withQueueListener(Consumer<? super QueuePosition> listener) {
+    throw new UnsupportedOperationException();
+  }
 
   /** Like {@link DistributedLock#runLocked}, for all locks. */
   <X extends Exception> void runLocked(Work<? super MultiGrant, X> work)

@@ -4,8 +4,8 @@ import com.google.errorprone.annotations.CheckReturnValue;
 import java.util.function.Consumer;
 
 /**
- * Says when work must stop: its lock is lost or released, its partition moves, or its worker or
- * client closes. The signal is final.
+ * Says when work must stop: its lock is lost or released, its partition moves, or its worker,
+ * session or client closes. The signal is final.
  *
  * <p>When the signal reports a stop, {@link Work} already has its interrupt. The work can therefore
  * call {@link Thread#interrupted}, and then clean up undisturbed.
@@ -22,6 +22,7 @@ public interface StopSignal {
    * Throws unless the work may continue.
    *
    * @throws LockLostException if the lock is lost, or may be
+   * @throws SessionLostException if this is a session that is lost
    * @throws HoldfastException with the code {@code closed}, {@code moved} or {@code released}
    */
   void ensureActive();

@@ -2,9 +2,11 @@ package holdfast.internal;
 
 import holdfast.HoldfastException;
 import holdfast.LockHeldException;
+import holdfast.QueuePosition;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Requests a lock or a multi-lock until it gets a usable grant, and withdraws each request that it
@@ -32,6 +34,7 @@ final class Acquisition {
   private final Engine engine;
   private final List<String> names;
   private final Options options;
+  private final @Nullable SessionKeeper session;
   private final Json body;
   private final Cancellation waiting;
   private final long maxWaitMs;
@@ -41,6 +44,7 @@ final class Acquisition {
   private boolean mayExist;
 
   private boolean wasAccepted;
+  private @Nullable QueuePosition reportedPosition;
 
   /** Prepares a request with these fields, whose wait ends early if {@code waiting} fires. */
   Acquisition(
@@ -49,6 +53,7 @@ final class Acquisition {
     this.names = names;
     this.options = options;
     this.waiting = waiting;
+    session = options.session();
     body = fields.copy().put("owner", engine.owner);
     maxWaitMs = options.get(Option.MAX_WAIT, Waits.FOREVER_MS);
     waitUntil = engine.clock.now() + maxWaitMs;
@@ -60,18 +65,18 @@ final class Acquisition {
    * result.
    */
   Holding acquire(Cancellation working) throws InterruptedException {
-
     if (!options.has(Option.MAX_WAIT)) {
       Execution.rejectReentry(engine, names, Mode.requestedBy(body));
     }
-    try (var activity = engine.pending.enter()) {
+    try (var activity = session == null ? engine.pending.enter() : session.beginAcquire()) {
       while (true) {
         String requestId = Request.newId();
         try {
-          List<GrantedLock> locks = request(requestId);
-          waiting.throwIfCanceled();
-          if (locks.stream().allMatch(lock -> engine.clock.now() < lock.validity().stopAt())) {
-            var holding = new Holding(engine, locks, working);
+          Holding holding =
+              session == null
+                  ? hold(request(requestId), working)
+                  : holdIn(session, requestId, working);
+          if (holding != null) {
             mayExist = false;
             return holding;
           }
@@ -85,6 +90,40 @@ final class Acquisition {
         }
       }
     }
+  }
+
+  /** Returns null if the grant has arrived too late. */
+  private @Nullable Holding hold(List<GrantedLock> locks, Cancellation working) {
+    waiting.throwIfCanceled();
+    boolean isUsable =
+        locks.stream().allMatch(lock -> engine.clock.now() < lock.validity().stopAt());
+    return isUsable ? new Holding(engine, locks, options, working) : null;
+  }
+
+  /** Returns null if the grant has ended before its work could start. */
+  private @Nullable Holding holdIn(SessionKeeper session, String requestId, Cancellation working)
+      throws InterruptedException {
+    session.ensureActive();
+    TakenLocks.Notice before = session.taken.latest();
+    Holding holding;
+    try {
+      holding = hold(request(requestId), working);
+    } catch (RejectionException e) {
+      if (e.endsLease()) {
+        session.lease.lose(e.endedBy, e.getMessage());
+        session.ensureActive();
+      }
+      throw e;
+    }
+    if (holding == null) {
+      return null;
+    }
+    holding.keepers.forEach(keeper -> session.taken.catchUp(keeper, before));
+    if (holding.keepers.stream().allMatch(keeper -> keeper.lease.isHeld())) {
+      return holding;
+    }
+    holding.discard();
+    return null;
   }
 
   /** Whether a node has queued or granted the request under the right name. */
@@ -113,7 +152,9 @@ final class Acquisition {
               entry.number("token"),
               Mode.requestedBy(body),
               response,
-              Validity.of(response, options.leaseMs()));
+              session == null
+                  ? Validity.of(response, options.leaseMs())
+                  : Validity.inSession(response, options.leaseMs()));
       if (granted.isTrue("mustConfirm")) {
         send(lock.request("confirm", new Json()).priority(Priority.RENEWAL)).await(waiting);
       }
@@ -127,11 +168,14 @@ final class Acquisition {
 
   /** Repeats the request while it is queued. Its ID keeps the queue position, at any node. */
   private Response awaitGrant(String requestId) throws InterruptedException {
-    Response response = poll(requestId, FIRST_POLL_MS, Priority.ORDINARY);
+    // Asking for the position costs a waiter one more request.
+    long pollMs = options.queueListener() == null ? FIRST_POLL_MS : 0;
+    Response response = poll(requestId, pollMs, Priority.ORDINARY);
     wasAccepted = true;
     boolean hasWarned = false;
     while (response.isQueued()) {
       hasWarned = hasWarned || engine.reentries.warnIfHeld(names);
+      reportPosition(response.body());
       // Cluster time stops during an outage, so the cluster may consider the wait far from over.
       if (engine.clock.now() > waitUntil + 1000) {
         throw new LockHeldException(
@@ -139,10 +183,25 @@ final class Acquisition {
             "lock \"%s\" was not free within %s ms".formatted(names.get(0), maxWaitMs));
       }
       // A node that is shutting down ends a poll at once.
-      waiting.sleep(response.sentAt() + PROBE_POLL_MS - engine.clock.now());
-      response = poll(requestId, LONG_POLL_MS, Priority.LONG_POLL);
+      waiting.sleep(response.sentAt() + Math.min(pollMs, PROBE_POLL_MS) - engine.clock.now());
+      pollMs = LONG_POLL_MS;
+      response = poll(requestId, pollMs, Priority.LONG_POLL);
     }
     return response;
+  }
+
+  private void reportPosition(Json queued) {
+    var listener = options.queueListener();
+    var position = new QueuePosition(queued.number("sequence"), (int) queued.number("position"));
+    if (listener == null || position.equals(reportedPosition)) {
+      return;
+    }
+    reportedPosition = position;
+    try (var listening = session == null ? Registration.NONE : session.beginListener()) {
+      listener.accept(position);
+    } catch (RuntimeException e) {
+      engine.log.error("a queue listener failed", e);
+    }
   }
 
   private Response poll(String requestId, long pollMs, Priority priority)
@@ -151,8 +210,10 @@ final class Acquisition {
     Request request =
         Request.post(
                 path + "/acquire",
-                isProbe -> attemptBody(requestId, isProbe ? PROBE_POLL_MS : pollMs))
+                isProbe ->
+                    attemptBody(requestId, isProbe ? Math.min(pollMs, PROBE_POLL_MS) : pollMs))
             .priority(priority)
+            .inCluster(session == null ? "" : session.cluster)
             .expecting(response -> response.text("requestId").equals(requestId));
     if (!body.has("locks")) {
       request.about("lock", names.get(0));
@@ -200,9 +261,15 @@ final class Acquisition {
       return;
     }
     mayExist = false;
+    String query = session == null ? "" : "?session=" + Names.encode(session.id);
     Request request =
-        Request.delete(Names.lockPath(names.get(0)) + "/requests/" + requestId)
+        Request.delete(Names.lockPath(names.get(0)) + "/requests/" + requestId + query)
             .expecting(response -> response.has("state"));
+    if (session != null) {
+      Call call = session.cleanUp(request.inCluster(session.cluster));
+      Waits.awaitUninterruptibly(call.done(), WITHDRAWAL_WAIT_MS);
+      return;
+    }
     Call call = engine.cleanUp(request, engine.timeoutMs);
     call.onFailure(
         failure ->

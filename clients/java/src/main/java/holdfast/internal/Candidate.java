@@ -5,8 +5,10 @@ import static java.util.Objects.requireNonNull;
 
 import holdfast.HoldfastException;
 import holdfast.Leadership;
+import holdfast.SessionLostException;
 import holdfast.Work;
 import holdfast.WorkFailedException;
+import holdfast.internal.StopReason.SessionLoss;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -31,18 +33,13 @@ final class Candidate {
   private int failures;
   private boolean wasAccepted;
 
-  Candidate(
-      Supervisor supervisor,
-      String name,
-      Options options,
-      Json metadata,
-      Work<? super Leadership, ?> work) {
+  Candidate(Supervisor supervisor, String name, Options options, Work<? super Leadership, ?> work) {
     this.supervisor = supervisor;
     this.name = name;
     this.options = options;
     this.work = work;
     engine = supervisor.engine;
-    body = options.toAcquireBody().put("metadata", metadata);
+    body = options.toAcquireBody();
   }
 
   /** Returns the metadata by which the cluster recognizes a leader. */
@@ -58,6 +55,9 @@ final class Candidate {
       supervisor.spawn(this::campaign, () -> ended.complete(null));
       supervisor.stopping.await(ended, Waits.FOREVER_MS);
     }
+    if (supervisor.stopping.reason() instanceof SessionLoss loss) {
+      throw loss.toException();
+    }
   }
 
   private void campaign() throws InterruptedException {
@@ -66,6 +66,8 @@ final class Candidate {
     try {
       holding = acquisition.acquire(supervisor.stopping);
       wasAccepted = true;
+    } catch (SessionLostException e) {
+      return; // The main loop reports it.
     } catch (HoldfastException e) {
       wasAccepted |= acquisition.wasAccepted();
       boolean isNewMismatch = wasAccepted && e.code().equals("bad_answer");

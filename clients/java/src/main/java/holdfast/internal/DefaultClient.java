@@ -7,43 +7,53 @@ import holdfast.DistributedLock;
 import holdfast.DistributedSemaphore;
 import holdfast.Election;
 import holdfast.HoldfastClient;
+import holdfast.HoldfastSession;
+import holdfast.LockDetails;
+import holdfast.LockSummary;
 import holdfast.MultiLock;
 import holdfast.PartitionGroup;
 import holdfast.RunOnceJob;
 import holdfast.ScheduledJob;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.List;
+import java.util.Map;
 
 /** Validates names, and creates the recipes with their defaults. */
 record DefaultClient(Engine engine) implements HoldfastClient {
-  private static final int LOCKS_MAX = 64;
   private static final int PARTITIONS_MAX = 1000;
+
+  private LockFactory locks() {
+    return new LockFactory(engine, Options.DEFAULTS);
+  }
+
+  private LockReader reader() {
+    return new LockReader(request -> engine.call(request, engine.closing).body());
+  }
 
   @Override
   public DistributedLock mutex(String name) {
-    return new LockRecipe(engine, Names.checkLock(name), Mode.EXCLUSIVE, Options.DEFAULTS);
+    return locks().mutex(name);
   }
 
   @Override
   public DistributedLock readLock(String name) {
-    return new LockRecipe(engine, Names.checkLock(name), Mode.SHARED, Options.DEFAULTS);
+    return locks().readLock(name);
   }
 
   @Override
   public DistributedSemaphore semaphore(String name, int limit) {
-    return new LockRecipe(
-        engine, Names.checkLock(name), Mode.PERMITS, Options.DEFAULTS.with(Option.LIMIT, limit));
+    return locks().semaphore(name, limit);
   }
 
   @Override
   public MultiLock multiLock(Collection<String> names) {
-    return new MultiLockRecipe(engine, Names.checkList("lock", names, LOCKS_MAX), Options.DEFAULTS);
+    return locks().multiLock(names);
   }
 
   @Override
   public Election election(String name) {
-    return new ElectionRecipe(
-        engine, Names.checkLock(name), Candidate.metadataOf(null), Options.DEFAULTS);
+    return locks().election(name);
   }
 
   @Override
@@ -70,6 +80,25 @@ record DefaultClient(Engine engine) implements HoldfastClient {
   public PartitionGroup partitionGroup(String name, Collection<String> partitions) {
     Json list = new Json().put("names", Names.checkList("partition", partitions, PARTITIONS_MAX));
     return new PartitionRecipe(engine, Names.checkLock(name), list, Options.PARTITION_DEFAULTS);
+  }
+
+  @Override
+  public HoldfastSession openSession(Duration ttl, Map<String, ?> metadata)
+      throws InterruptedException {
+    Options options = Options.DEFAULTS.with(Option.TTL, ttl);
+    return new DefaultSession(
+        SessionKeeper.open(
+            engine, metadata.isEmpty() ? options : options.withMetadata(Json.of(metadata))));
+  }
+
+  @Override
+  public LockDetails inspect(String name) throws InterruptedException {
+    return reader().inspect(Names.checkLock(name));
+  }
+
+  @Override
+  public List<LockSummary> list(String prefix) throws InterruptedException {
+    return reader().list(prefix);
   }
 
   @Override

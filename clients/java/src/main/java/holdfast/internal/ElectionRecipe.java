@@ -6,6 +6,7 @@ import holdfast.Election;
 import holdfast.HoldfastException;
 import holdfast.Leader;
 import holdfast.Leadership;
+import holdfast.QueuePosition;
 import holdfast.Work;
 import holdfast.Worker;
 import java.util.Optional;
@@ -14,17 +15,15 @@ import java.util.function.Consumer;
 /** The options of an election, which starts a {@link Candidate} or a {@link LeaderObserver}. */
 final class ElectionRecipe extends Recipe<Election> implements Election {
   private final String name;
-  private final Json metadata;
 
-  ElectionRecipe(Engine engine, String name, Json metadata, Options options) {
+  ElectionRecipe(Engine engine, String name, Options options) {
     super(engine, options);
     this.name = name;
-    this.metadata = metadata;
   }
 
   @Override
   Election with(Options changed) {
-    return new ElectionRecipe(engine, name, metadata, changed);
+    return new ElectionRecipe(engine, name, changed);
   }
 
   @Override
@@ -34,7 +33,12 @@ final class ElectionRecipe extends Recipe<Election> implements Election {
 
   @Override
   public Election withValue(String value) {
-    return new ElectionRecipe(engine, name, Candidate.metadataOf(requireNonNull(value)), options);
+    return with(options.withMetadata(Candidate.metadataOf(requireNonNull(value))));
+  }
+
+  @Override
+  public Election withQueueListener(Consumer<? super QueuePosition> listener) {
+    return with(options.withQueueListener(listener));
   }
 
   @Override
@@ -46,8 +50,10 @@ final class ElectionRecipe extends Recipe<Election> implements Election {
   public Worker start(Work<? super Leadership, ?> work) {
     var supervisor =
         new Supervisor(engine, Supervisor.Kind.HOLDER, "election \"" + name + "\"", options);
-    return supervisor.start(
-        new Candidate(supervisor, name, options, metadata, requireNonNull(work))::run);
+    if (options.session() != null) {
+      supervisor.stopping.follow(options.scope(engine));
+    }
+    return supervisor.start(new Candidate(supervisor, name, options, requireNonNull(work))::run);
   }
 
   @Override

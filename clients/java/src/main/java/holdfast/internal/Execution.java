@@ -60,7 +60,7 @@ final class Execution {
     T value = null;
     Throwable thrown = null;
     try (var running = signal.engine.work.add(signal);
-        var watching = signal.engine.exits.watch(signal::loseToExit);
+        var watching = signal.engine.exits.watch(execution::loseToExit);
         var listening = signal.stop.onCancel(reason -> execution.requestInterrupt())) {
       signal.ensureActive();
       value = work.call();
@@ -105,6 +105,17 @@ final class Execution {
 
   static boolean isInWorkOf(Engine engine) {
     return enclosing().anyMatch(execution -> execution.signal.engine == engine);
+  }
+
+  static boolean isInWorkOf(SessionKeeper session) {
+    return enclosing().anyMatch(execution -> execution.signal.scope == session.signal.stop);
+  }
+
+  private void loseToExit() {
+    signal.loseToExit();
+    if (holding != null) {
+      holding.keepers.forEach(LockKeeper::leaveSessionToExpire);
+    }
   }
 
   /** Throws if this thread would wait forever for a lock that its own work holds. */

@@ -66,6 +66,11 @@ final class Handles {
     }
 
     @Override
+    public long sequence() {
+      return lock.response().body().number("sequence");
+    }
+
+    @Override
     public long readingToken() {
       return lock.mode() == Mode.SHARED
           ? lock.response().body().number("fence") + 1

@@ -22,14 +22,18 @@ final class Holding {
   private final AtomicBoolean isClosed = new AtomicBoolean();
   private volatile boolean isAbandoned;
 
-  Holding(Engine engine, List<GrantedLock> locks, Cancellation working) {
+  Holding(Engine engine, List<GrantedLock> locks, Options options, Cancellation working) {
     this.engine = engine;
     try {
       keepers =
           locks.stream()
-              .map(lock -> new LockKeeper(engine, lock, working, () -> isAbandoned))
+              .map(
+                  lock ->
+                      new LockKeeper(engine, lock, options.session(), working, () -> isAbandoned))
               .toList();
-      signal = new LeaseSignal(engine, keepers.stream().map(keeper -> keeper.lease).toList());
+      signal =
+          new LeaseSignal(
+              engine, keepers.stream().map(keeper -> keeper.lease).toList(), options.scope(engine));
     } catch (RuntimeException | Error e) {
       abandon();
       throw e;
@@ -47,11 +51,19 @@ final class Holding {
   }
 
   /**
-   * Lets any lock expire that was not released. A full heap can fail any step between the grant and
+   * Gives up any lock that was not released. A full heap can fail any step between the grant and
    * the release, and the lock would then be renewed forever. This needs no memory.
    */
   void abandon() {
     isAbandoned = true;
+  }
+
+  /** Forgets locks that no caller has got. Withdrawing their request releases them. */
+  void discard() {
+    for (LockKeeper keeper : keepers) {
+      keeper.lease.finish();
+      keeper.leaveSession();
+    }
   }
 
   /** Releases locks whose work the client did not call. */
@@ -67,7 +79,9 @@ final class Holding {
    */
   @Nullable HoldfastException release(RunOutcome outcome) {
     try {
-      return releaseAndWait(outcome);
+      HoldfastException failure = releaseAndWait(outcome);
+      keepers.forEach(LockKeeper::leaveSession);
+      return failure;
     } finally {
       abandon();
     }

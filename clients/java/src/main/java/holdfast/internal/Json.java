@@ -8,7 +8,10 @@ import com.google.gson.JsonParseException;
 import com.google.gson.JsonParser;
 import com.google.gson.JsonPrimitive;
 import java.util.Collection;
+import java.util.Collections;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -27,13 +30,30 @@ final class Json {
   /** Returns an empty object for any other text, such as the error page of a gateway. */
   static Json parse(String text) {
     try {
-      return of(JsonParser.parseString(text));
+      return wrap(JsonParser.parseString(text));
     } catch (JsonParseException e) {
       return new Json();
     }
   }
 
-  /** Sets a field to null, a string, a number, a boolean, an object, or a collection of these. */
+  /** Returns a deep copy of a map, whose values are those that {@link #put} accepts. */
+  static Json of(Map<?, ?> map) {
+    var json = new Json();
+    map.forEach(
+        (key, value) -> {
+          if (!(key instanceof String name)) {
+            throw new IllegalArgumentException(
+                "invalid metadata: the key " + key + " is not a string");
+          }
+          json.put(name, value);
+        });
+    return json;
+  }
+
+  /**
+   * Sets a field to null, a string, a number, a boolean, an object, or a collection or map of
+   * these.
+   */
   Json put(String name, @Nullable Object value) {
     fields.add(name, toElement(value));
     return this;
@@ -68,15 +88,22 @@ final class Json {
   }
 
   Json object(String name) {
-    return of(fields.get(name));
+    return wrap(fields.get(name));
   }
 
   List<Json> objects(String name) {
-    return elements(name).map(Json::of).toList();
+    return elements(name).map(Json::wrap).toList();
   }
 
   List<String> texts(String name) {
     return elements(name).map(Json::toText).toList();
+  }
+
+  /** Returns an unmodifiable copy that consists of the JDK's types. */
+  Map<String, @Nullable Object> toMap() {
+    Map<String, @Nullable Object> map = new LinkedHashMap<>();
+    fields.asMap().forEach((name, element) -> map.put(name, toValue(element)));
+    return Collections.unmodifiableMap(map);
   }
 
   @Override
@@ -88,7 +115,7 @@ final class Json {
     return fields.get(name) instanceof JsonArray array ? array.asList().stream() : Stream.empty();
   }
 
-  private static Json of(@Nullable JsonElement element) {
+  private static Json wrap(@Nullable JsonElement element) {
     return element instanceof JsonObject object ? new Json(object) : new Json();
   }
 
@@ -96,12 +123,34 @@ final class Json {
     return element.isJsonPrimitive() ? element.getAsString() : element.toString();
   }
 
+  private static @Nullable Object toValue(JsonElement element) {
+    if (element instanceof JsonObject object) {
+      return new Json(object).toMap();
+    } else if (element instanceof JsonArray array) {
+      return array.asList().stream().map(Json::toValue).toList();
+    } else if (!(element instanceof JsonPrimitive primitive)) {
+      return null;
+    } else if (primitive.isNumber()) {
+      return toNumber(primitive.getAsDouble());
+    } else {
+      return primitive.isBoolean() ? primitive.getAsBoolean() : primitive.getAsString();
+    }
+  }
+
+  /** The cluster stores only numbers that a double represents exactly. */
+  private static Number toNumber(double number) {
+    if (number == (double) (long) number) {
+      return (long) number;
+    }
+    return number;
+  }
+
   private static JsonElement toElement(@Nullable Object value) {
     if (value == null) {
       return JsonNull.INSTANCE;
     } else if (value instanceof Json json) {
       return json.fields;
-    } else if (value instanceof Number number) {
+    } else if (value instanceof Number number && Double.isFinite(number.doubleValue())) {
       return new JsonPrimitive(number);
     } else if (value instanceof Boolean flag) {
       return new JsonPrimitive(flag);
@@ -109,7 +158,13 @@ final class Json {
       var array = new JsonArray();
       items.forEach(item -> array.add(toElement(item)));
       return array;
+    } else if (value instanceof Map<?, ?> map) {
+      return of(map).fields;
+    } else if (value instanceof String text) {
+      return new JsonPrimitive(text);
     }
-    return new JsonPrimitive((String) value);
+    throw new IllegalArgumentException(
+        "invalid metadata: JSON has no value for the %s %.80s"
+            .formatted(value.getClass().getName(), value));
   }
 }

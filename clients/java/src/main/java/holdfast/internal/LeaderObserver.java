@@ -39,9 +39,7 @@ final class LeaderObserver {
   }
 
   static Request read(String name) {
-    return Request.get(Names.lockPath(name))
-        .about("lock", name)
-        .expecting(body -> body.has("holders"));
+    return LockReader.page(name, "");
   }
 
   static Optional<Leader> leaderIn(Response response) {

@@ -23,23 +23,48 @@ final class Lease {
   private final Engine engine;
   private final String name;
   private final String cluster;
+  private final @Nullable Lease session;
   private volatile Validity validity;
   private volatile Registration timer = Registration.NONE;
 
   /** Starts to watch a lease, whose work must also stop when {@code parent} fires. */
   Lease(Engine engine, String name, String cluster, Validity validity, Cancellation parent) {
+    this(engine, name, cluster, validity, parent, null);
+    end.closeOnCancel(engine.transport.reserveConnection());
+    end.closeOnCancel(
+        engine.terminated.onCancel(why -> lose("", "the client was closed before the work ended")));
+  }
+
+  private Lease(
+      Engine engine,
+      String name,
+      String cluster,
+      Validity validity,
+      Cancellation parent,
+      @Nullable Lease session) {
     this.engine = engine;
     this.name = name;
     this.cluster = cluster;
     this.validity = validity;
+    this.session = session;
     stop.follow(end);
     stop.follow(parent);
-    end.closeOnCancel(engine.transport.reserveConnection());
-    end.closeOnCancel(() -> timer.close());
-    end.closeOnCancel(
-        engine.terminated.onCancel(why -> lose("", "the client was closed before the work ended")));
-    end.closeOnCancel(engine.loop.afterFailure(this::watch));
-    watch();
+    if (validity.deadline() != Validity.UNLIMITED) {
+      end.closeOnCancel(() -> timer.close());
+      end.closeOnCancel(engine.loop.afterFailure(this::watch));
+      watch();
+    }
+  }
+
+  /**
+   * Returns the lease of a lock in this session. The caller must check it when this one is lost.
+   */
+  Lease forLock(GrantedLock lock, Cancellation parent) {
+    return new Lease(engine, lock.name(), cluster, lock.validity(), parent, this);
+  }
+
+  String name() {
+    return name;
   }
 
   /** Names the first few locks, for a message. */
@@ -58,7 +83,8 @@ final class Lease {
   }
 
   long remainingMs() {
-    return validity.deadline() - engine.clock.now();
+    long ownMs = validity.deadline() - engine.clock.now();
+    return session == null ? ownMs : Math.min(ownMs, session.remainingMs());
   }
 
   /** Applies a renewal, unless it has arrived too late. The deadline never moves earlier. */
@@ -99,10 +125,16 @@ final class Lease {
     return loss();
   }
 
-  private void check() {
+  /** Ends the lease if it must not be relied on any longer. */
+  void check() {
+    Loss ofSession = session == null ? null : session.loss();
     long now = engine.clock.now();
     Validity current = validity;
-    if (engine.transport.router.hasReplaced(cluster)) {
+    if (ofSession != null) {
+      lose(
+          ofSession.endedBy(),
+          "its session %s is lost: %s".formatted(ofSession.lockName(), ofSession.detail()));
+    } else if (engine.transport.router.hasReplaced(cluster)) {
       lose("", Router.REPLACED);
     } else if (now >= current.stopAt() && current.endsAtHoldLimit()) {
       lose("max_hold", "it reached its maximum hold time");

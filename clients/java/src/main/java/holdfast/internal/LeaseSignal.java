@@ -14,10 +14,14 @@ final class LeaseSignal implements StopSignal {
   final Cancellation stop = new Cancellation();
   final List<Lease> leases;
 
+  /** The closing of the client, or the end of the session. */
+  final Cancellation scope;
+
   /** The work that this signal interrupts. A {@code HeldLock} has none. */
   volatile @Nullable Execution execution;
 
-  LeaseSignal(Engine engine, List<Lease> leases) {
+  LeaseSignal(Engine engine, List<Lease> leases, Cancellation scope) {
+    this.scope = scope;
     this.engine = engine;
     this.leases = leases;
     leases.forEach(lease -> stop.follow(lease.stop));
@@ -32,7 +36,10 @@ final class LeaseSignal implements StopSignal {
       }
     }
     // Closing reaches the locks one by one, and the work may have learned of it from another.
-    return stop.isCanceled() ? stop.reason() : engine.closing.reason();
+    if (stop.isCanceled()) {
+      return stop.reason();
+    }
+    return scope.isCanceled() ? scope.reason() : engine.closing.reason();
   }
 
   /**
@@ -44,7 +51,7 @@ final class LeaseSignal implements StopSignal {
         return true;
       }
     }
-    return stop.isCanceled() || engine.closing.isCanceled();
+    return stop.isCanceled() || scope.isCanceled() || engine.closing.isCanceled();
   }
 
   /** Leaves the locks to expire, as a crash would, because other threads of the work may run on. */

@@ -7,82 +7,109 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 
-/** Renews one lock on the event loop, and then releases it. */
-final class LockKeeper {
+/** Keeps one lock alive, by its own renewals or as part of a session, and then releases it. */
+final class LockKeeper implements Renewer.Subject {
   private static final Set<String> ENDED_BY_TIME = Set.of("expired", "max_hold", "unknown");
 
   final GrantedLock lock;
   final Lease lease;
 
   private final Engine engine;
-  private final Registration activity;
+  private final @Nullable SessionKeeper session;
   private final BooleanSupplier isAbandoned;
+  private final long heldSince;
 
-  /** The timer or the call of the next renewal. */
-  private volatile Registration renewal = Registration.NONE;
+  // The client waits for a lock with its own lease, and a session for the locks in it.
+  private final Registration activity;
+  private final Registration sessionCall;
+  private final Registration sessionUser;
+  private volatile Registration sessionEntry = Registration.NONE;
 
-  private int failures;
-
-  LockKeeper(Engine engine, GrantedLock lock, Cancellation working, BooleanSupplier isAbandoned) {
+  LockKeeper(
+      Engine engine,
+      GrantedLock lock,
+      @Nullable SessionKeeper session,
+      Cancellation working,
+      BooleanSupplier isAbandoned) {
     this.engine = engine;
     this.lock = lock;
+    this.session = session;
     this.isAbandoned = isAbandoned;
-    lease = new Lease(engine, lock.name(), lock.response().cluster(), lock.validity(), working);
-    activity = engine.pending.enter();
-    lease.onLoss(
-        loss -> {
-          if (!engine.terminated.isCanceled()) { // Closing reports the locks that it leaves.
-            engine.log.warn(loss.toException().getMessage());
-          }
-          activity.close();
-        });
+    heldSince = engine.clock.now();
+    if (session == null) {
+      lease = new Lease(engine, lock.name(), lock.response().cluster(), lock.validity(), working);
+      activity = engine.pending.enter();
+      sessionCall = Registration.NONE;
+      sessionUser = Registration.NONE;
+      Renewer.start(engine, lease, this);
+    } else {
+      lease = session.lease.forLock(lock, working);
+      activity = Registration.NONE;
+      sessionCall = session.calls.enter();
+      sessionUser = session.users.enter();
+      sessionEntry = session.add(this);
+    }
+    lease.onLoss(this::noteLoss);
     lease.end.closeOnCancel(engine.reentries.register(lock));
-    scheduleRenewal(lock.validity().renewAt());
-    lease.end.closeOnCancel(() -> renewal.close());
-    lease.end.closeOnCancel(engine.loop.afterFailure(() -> scheduleRenewal(0)));
   }
 
-  private void scheduleRenewal(long dueAt) {
-    renewal.close();
-    long delayMs = Math.min(dueAt - engine.clock.now(), Router.REFRESH_INTERVAL_MS);
-    renewal = engine.loop.schedule(delayMs, () -> renewIfDue(dueAt));
+  private void noteLoss(Loss loss) {
+    // Closing reports the locks that it leaves, and a lost session is reported only once.
+    if (!engine.terminated.isCanceled() && (session == null || session.loss() == null)) {
+      engine.log.warn(loss.toException().getMessage());
+    }
+    activity.close();
   }
 
-  private void renewIfDue(long dueAt) {
+  @Override
+  public String description() {
+    return "lock \"" + lock.name() + "\"";
+  }
+
+  @Override
+  public Request renewal() {
+    return lock.renewal();
+  }
+
+  @Override
+  public void beforeRenewal() {
     if (isAbandoned.getAsBoolean()) {
       lease.lose("", "an error in this JVM, such as a full heap, prevented its release");
     }
-    if (!lease.isHeld()) {
-      return;
-    }
-    // During a long TTL, all members that the client knows could be replaced.
-    if (engine.clock.now() < dueAt && !engine.transport.router.claimRefresh()) {
-      scheduleRenewal(dueAt);
-      return;
-    }
-    Call call = engine.transport.send(lock.renewal(), lease.remainingMs());
-    renewal = () -> call.abort(StopReason.RELEASED);
-    call.onSuccess(this::renewed);
-    call.onFailure(this::renewalFailed);
   }
 
-  private void renewed(Response response) {
-    failures = 0;
-    lease.extend(lease.validity().renewedBy(response));
-    scheduleRenewal(lease.validity().renewAt());
+  /** An abandoned lock in a session would never expire. */
+  void releaseIfAbandoned() {
+    if (isAbandoned.getAsBoolean()) {
+      var unused = release(RunOutcome.NONE);
+      leaveSession();
+    }
   }
 
-  private void renewalFailed(HoldfastException failure) {
-    if (failure instanceof RejectionException rejection && rejection.endsLease()) {
-      lease.lose(rejection.endedBy, rejection.getMessage());
-    } else if (lease.isHeld()) {
-      // The lease is still valid, and a denied key may be replaced in its file.
-      if (failures == 0) {
-        engine.log.warn(
-            "cannot renew lock \"%s\": %s".formatted(lock.name(), failure.getMessage()));
-      }
-      scheduleRenewal(engine.clock.now() + Backoff.RENEWAL.delayMs(failures++));
+  boolean isHeldSince(long time) {
+    return heldSince < time && !lease.end.isCanceled();
+  }
+
+  /** Records that the application releases the lock, instead of running work under it. */
+  void handOver() {
+    engine.shutdown.addHeldByHand(lease);
+    sessionCall.close();
+  }
+
+  /** Records that the holder has finished, which may end the session. */
+  void leaveSession() {
+    sessionEntry.close();
+    sessionCall.close();
+    sessionUser.close();
+  }
+
+  /** Ends the session's wait for work that will never return. Its other threads may run on. */
+  void leaveSessionToExpire() {
+    if (session != null) {
+      session.leaveToExpire();
+      leaveSession();
     }
   }
 
@@ -93,20 +120,38 @@ final class LockKeeper {
   CompletableFuture<Optional<HoldfastException>> release(RunOutcome outcome) {
     try (activity) {
       Loss loss = lease.finish();
+      if (loss == null && hasEndedWithSession()) {
+        return CompletableFuture.completedFuture(Optional.empty());
+      }
       if (loss == null) {
         Call call = sendRelease(outcome);
         return call.done().thenApply(done -> interpret(call, outcome));
       }
-      // A revoked grant lasts until its deadline, and leases do not run during an outage. Either
-      // would block the next holder.
-      if (loss.isRevocation() || (loss.endedBy().isEmpty() && lock.isBoundToCluster())) {
+      if (mayBlockOthers(loss)) {
         sendRelease(outcome.isOfRun() ? RunOutcome.failed(loss.toException()) : outcome);
       }
       return CompletableFuture.completedFuture(Optional.of(loss.toException()));
     }
   }
 
+  /** A revoked grant lasts until its deadline, and leases do not run during an outage. */
+  private boolean mayBlockOthers(Loss loss) {
+    if (session != null) {
+      // A lost session is closed with all its locks.
+      return !session.hasEnded() && (loss.isRevocation() || session.lease.isHeld());
+    }
+    return loss.isRevocation() || (loss.endedBy().isEmpty() && lock.isBoundToCluster());
+  }
+
+  private boolean hasEndedWithSession() {
+    return session != null && session.hasEnded();
+  }
+
   private Call sendRelease(RunOutcome outcome) {
+    if (session != null) {
+      // Without its ID, the session would count the lock as lost.
+      return session.cleanUp(lock.request("release", new Json().put("session", session.id)));
+    }
     // After the deadline, the token may belong to a holder in a rebuilt cluster.
     long timeoutMs = lock.isBoundToCluster() ? Waits.FOREVER_MS : lease.remainingMs();
     return engine.cleanUp(lock.request("release", outcome.toJson()), timeoutMs);
@@ -117,6 +162,9 @@ final class LockKeeper {
       boolean wasTaken = release.response().body().isTrue("repeated") && !release.isInDoubt();
       return wasTaken ? lost("released", "another client released it") : Optional.empty();
     } catch (HoldfastException failure) {
+      if (hasEndedWithSession()) {
+        return Optional.empty(); // Closing the session has overtaken the release.
+      }
       if (failure instanceof RejectionException rejection && rejection.endsLease()) {
         // A lease that ran out after the work has protected all of it, but leaves a run undone.
         boolean hasRunOut = lease.remainingMs() <= 0 && ENDED_BY_TIME.contains(rejection.endedBy);
@@ -125,8 +173,11 @@ final class LockKeeper {
             : lost(rejection.endedBy, rejection.getMessage());
       }
       engine.log.warn(
-          "cannot release lock \"%s\", so it is left to expire: %s"
-              .formatted(lock.name(), failure.getMessage()));
+          "cannot release %s, %s: %s"
+              .formatted(
+                  description(),
+                  session == null ? "so it is left to expire" : "and the client keeps trying",
+                  failure.getMessage()));
       return Optional.of(failure);
     }
   }

@@ -2,10 +2,13 @@ package holdfast.internal;
 
 import holdfast.Computation;
 import holdfast.LockHeldException;
+import holdfast.QueuePosition;
 import holdfast.Work;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -39,6 +42,14 @@ abstract class LockingRecipe<S, G, H> extends Recipe<S> {
 
   public S withMaxWait(Duration maxWait) {
     return with(options.with(Option.MAX_WAIT, maxWait));
+  }
+
+  public S withMetadata(Map<String, ?> metadata) {
+    return with(options.withMetadata(Json.of(metadata)));
+  }
+
+  public S withQueueListener(Consumer<? super QueuePosition> listener) {
+    return with(options.withQueueListener(listener));
   }
 
   public <X extends Exception> void runLocked(Work<? super G, X> work)
@@ -79,7 +90,7 @@ abstract class LockingRecipe<S, G, H> extends Recipe<S> {
   /** Creates everything that the caller gets, because even the {@code Optional} needs memory. */
   private Optional<H> handOver(Holding holding) {
     try {
-      holding.keepers.forEach(keeper -> engine.shutdown.addHeldByHand(keeper.lease));
+      holding.keepers.forEach(LockKeeper::handOver);
       return Optional.of(toHeld(holding));
     } catch (RuntimeException | Error e) {
       holding.abandon();
@@ -104,7 +115,7 @@ abstract class LockingRecipe<S, G, H> extends Recipe<S> {
   }
 
   private Holding hold(Options effective) throws InterruptedException {
-    return new Acquisition(engine, names, effective, acquireBody(), engine.closing)
-        .acquire(engine.closing);
+    Cancellation scope = options.scope(engine);
+    return new Acquisition(engine, names, effective, acquireBody(), scope).acquire(scope);
   }
 }

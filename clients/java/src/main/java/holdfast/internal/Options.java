@@ -1,34 +1,71 @@
 package holdfast.internal;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNull;
 
 import holdfast.HoldfastException;
+import holdfast.QueuePosition;
 import java.time.Duration;
 import java.util.EnumMap;
 import java.util.Map;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** The options that a recipe has set. Durations are in milliseconds. */
+/**
+ * The options that a recipe has set. Durations are in milliseconds.
+ *
+ * @param session the session that keeps the lock alive, whose TTL is then among the values
+ */
 record Options(
-    Map<Option, Long> values, @Nullable Consumer<? super HoldfastException> errorHandler) {
-  static final Options DEFAULTS = new Options(Map.of(Option.TTL, 30_000L), null);
+    Map<Option, Long> values,
+    @Nullable SessionKeeper session,
+    @Nullable Json metadata,
+    @Nullable Consumer<? super QueuePosition> queueListener,
+    @Nullable Consumer<? super HoldfastException> errorHandler) {
+  private static final int METADATA_BYTES_MAX = 4096;
+
+  static final Options DEFAULTS = new Options(Map.of(Option.TTL, 30_000L), null, null, null, null);
   static final Options JOB_DEFAULTS = DEFAULTS.with(Option.RETRY_DELAY, Duration.ofSeconds(15));
   static final Options PARTITION_DEFAULTS =
       DEFAULTS.with(Option.RESTART_DELAY, Duration.ofSeconds(1));
 
+  /** Returns the defaults of a lock in a session. */
+  static Options in(SessionKeeper session) {
+    return new Options(
+        Map.of(Option.TTL, session.lease.validity().ttlMs()), session, null, null, null);
+  }
+
   Options with(Option option, Duration duration) {
+    if (option == Option.TTL && session != null) {
+      throw new IllegalStateException(
+          "a lock in a session has the session's TTL: pass it to openSession()");
+    }
     return with(option, option.check(duration));
   }
 
   Options with(Option option, long value) {
     Map<Option, Long> changed = new EnumMap<>(values);
     changed.put(option, option.check(value));
-    return new Options(changed, errorHandler);
+    return new Options(changed, session, metadata, queueListener, errorHandler);
   }
 
   Options withErrorHandler(Consumer<? super HoldfastException> handler) {
-    return new Options(values, requireNonNull(handler));
+    return new Options(values, session, metadata, queueListener, requireNonNull(handler));
+  }
+
+  Options withQueueListener(Consumer<? super QueuePosition> listener) {
+    return new Options(values, session, metadata, requireNonNull(listener), errorHandler);
+  }
+
+  Options withMetadata(Json changed) {
+    Option.checkRange(
+        "size of the metadata", changed.toString().getBytes(UTF_8).length, 0, METADATA_BYTES_MAX);
+    return new Options(values, session, changed, queueListener, errorHandler);
+  }
+
+  /** Returns the signal that ends all waits and work with these options. */
+  Cancellation scope(Engine engine) {
+    return session == null ? engine.closing : session.signal.stop;
   }
 
   boolean has(Option option) {
@@ -60,14 +97,18 @@ record Options(
   }
 
   Json toAcquireBody() {
-    return toJson(
-        Option.TTL,
-        Option.MAX_HOLD,
-        Option.MIN_HOLD,
-        Option.LOCK_DELAY,
-        Option.LIMIT,
-        Option.PERMITS,
-        Option.MAX_ATTEMPTS,
-        Option.RETRY_DELAY);
+    Json body =
+        toJson(
+            Option.MAX_HOLD,
+            Option.MIN_HOLD,
+            Option.LOCK_DELAY,
+            Option.LIMIT,
+            Option.PERMITS,
+            Option.MAX_ATTEMPTS,
+            Option.RETRY_DELAY);
+    if (metadata != null) {
+      body.put("metadata", metadata);
+    }
+    return session == null ? body.putAll(toJson(Option.TTL)) : body.put("session", session.id);
   }
 }

@@ -167,7 +167,7 @@ final class PartitionWorker {
   /** Calls the work once, and waits until its restart is due. */
   private void attempt(Claim claim) {
     long began = engine.clock.now();
-    var signal = new LeaseSignal(engine, List.of(claim.lease));
+    var signal = new LeaseSignal(engine, List.of(claim.lease), engine.closing);
     var partition = new Handles.OfPartition(claim.partition, claim.lock, signal);
     WorkResult<?> result;
     try (var watching = engine.exits.watch(() -> claim.exited.complete(null))) {

@@ -38,6 +38,14 @@ final class RunningWork {
         .toList();
   }
 
+  /** Returns the leases, even lost ones, under which the work of a session is running. */
+  List<Lease> leasesIn(Cancellation scope) {
+    return threads.keySet().stream()
+        .filter(signal -> signal.scope == scope)
+        .flatMap(signal -> signal.leases.stream())
+        .toList();
+  }
+
   /** Waits until the work has returned or has lost its locks, or until the limit fires. */
   void await(Predicate<Thread> isSelected, Cancellation limit) {
     for (Lease lease : leases(isSelected)) {
@@ -50,6 +58,10 @@ final class RunningWork {
   /** Says once which work a slow shutdown waits for, unless the result is closed first. */
   Registration warnIfSlow(Predicate<Thread> isSelected) {
     return loop.schedule(SLOW_MS, () -> warnOf(leases(isSelected)));
+  }
+
+  Registration warnIfSlowIn(Cancellation scope) {
+    return loop.schedule(SLOW_MS, () -> warnOf(leasesIn(scope)));
   }
 
   private void warnOf(List<Lease> leases) {

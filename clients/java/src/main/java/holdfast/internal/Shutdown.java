@@ -16,6 +16,7 @@ final class Shutdown {
 
   private final Engine engine;
   private final Set<Lease> heldByHand = ConcurrentHashMap.newKeySet();
+  private final Set<Lease> sessions = ConcurrentHashMap.newKeySet();
   private final AtomicBoolean hasCloser = new AtomicBoolean();
 
   /** Completes with whether all locks were released. */
@@ -32,6 +33,11 @@ final class Shutdown {
   void addHeldByHand(Lease lease) {
     heldByHand.add(lease);
     lease.end.closeOnCancel(() -> heldByHand.remove(lease));
+  }
+
+  void addSession(Lease lease) {
+    sessions.add(lease);
+    lease.end.closeOnCancel(() -> sessions.remove(lease));
   }
 
   /** Limits the drain, and then the remaining waits, even if closing has begun. */
@@ -111,6 +117,12 @@ final class Shutdown {
               + " to expire, because a HeldLock was not closed. Close each HeldLock before or"
               + " while the client closes");
     }
-    return !working.isEmpty() || !forgotten.isEmpty();
+    List<Lease> open = List.copyOf(sessions);
+    for (Lease session : open) {
+      engine.log.warn(
+          "close() leaves session %s to expire, because a lock in it is still in use"
+              .formatted(session.name()));
+    }
+    return !working.isEmpty() || !forgotten.isEmpty() || !open.isEmpty();
   }
 }

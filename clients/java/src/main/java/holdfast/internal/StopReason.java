@@ -2,10 +2,12 @@ package holdfast.internal;
 
 import holdfast.HoldfastException;
 import holdfast.LockLostException;
+import holdfast.SessionLostException;
 
 /** Why work or a wait must stop. */
 sealed interface StopReason {
   StopReason CLOSED = new Orderly("closed", "the client is closed");
+  StopReason SESSION_CLOSED = new Orderly("closed", "the session is closed");
   StopReason WORKER_STOPPED = new Orderly("closed", "the worker is stopped");
   StopReason MOVED = new Orderly("moved", "the partition moves to another worker");
   StopReason RELEASED = new Orderly("released", "the lock is released");
@@ -20,6 +22,14 @@ sealed interface StopReason {
     @Override
     public HoldfastException toException() {
       return new HoldfastException(code, message);
+    }
+  }
+
+  /** Ends the waits of a session whose lease is lost. Its holders get a {@link Loss} instead. */
+  record SessionLoss(Loss ofLease) implements StopReason {
+    @Override
+    public SessionLostException toException() {
+      return new SessionLostException(ofLease.lockName(), ofLease.detail());
     }
   }
 

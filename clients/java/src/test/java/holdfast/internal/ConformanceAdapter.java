@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNull;
 
 import holdfast.HoldfastClient;
+import holdfast.HoldfastSession;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -13,6 +14,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
@@ -25,6 +27,7 @@ final class ConformanceAdapter {
 
   private final Map<String, HoldfastClient> clients = new HashMap<>();
   private final Map<String, ConformanceCell> cells = new HashMap<>();
+  private final Map<List<String>, CompletableFuture<HoldfastSession>> sessions = new HashMap<>();
   private final AtomicLong clockShiftMs = new AtomicLong();
 
   public static void main(String[] args) throws IOException {
@@ -40,7 +43,10 @@ final class ConformanceAdapter {
                     "environment",
                     "closeInside",
                     "schedule",
-                    "partitions")));
+                    "partitions",
+                    "sessions",
+                    "sequence",
+                    "inspect")));
     var adapter = new ConformanceAdapter();
     var input = new BufferedReader(new InputStreamReader(System.in, UTF_8));
     input.lines().map(Json::parse).forEach(adapter::obey);
@@ -61,9 +67,11 @@ final class ConformanceAdapter {
 
   private void start(Json start) {
     try {
+      HoldfastClient client =
+          clients.computeIfAbsent(start.text("endpoint"), endpoint -> newClient(start));
       var cell =
           new ConformanceCell(
-              clients.computeIfAbsent(start.text("endpoint"), endpoint -> newClient(start)), start);
+              client, start.has("session") ? sessionFor(client, start) : null, start);
       cells.put(start.text("cell"), cell);
       new Thread(cell::run).start();
     } catch (IllegalArgumentException e) {
@@ -74,6 +82,26 @@ final class ConformanceAdapter {
               .put("code", "invalid_option")
               .put("message", e.getMessage()));
     }
+  }
+
+  /** Opens one session for all cells of a client that name it. */
+  private CompletableFuture<HoldfastSession> sessionFor(HoldfastClient client, Json start) {
+    var session = new CompletableFuture<HoldfastSession>();
+    var earlier =
+        sessions.putIfAbsent(List.of(start.text("endpoint"), start.text("session")), session);
+    if (earlier != null) {
+      return earlier;
+    }
+    Runnable open =
+        () -> {
+          try {
+            session.complete(client.openSession(Duration.ofMillis(start.number("ttlMs"))));
+          } catch (InterruptedException | RuntimeException e) {
+            session.completeExceptionally(e);
+          }
+        };
+    new Thread(open).start();
+    return session;
   }
 
   private HoldfastClient newClient(Json start) {

@@ -8,9 +8,14 @@ import holdfast.Grant;
 import holdfast.HeldLock;
 import holdfast.HoldfastClient;
 import holdfast.HoldfastException;
+import holdfast.HoldfastSession;
+import holdfast.LockDetails;
 import holdfast.LockLostException;
+import holdfast.LockSummary;
+import holdfast.LockSummary.Contender;
 import holdfast.Partition;
 import holdfast.PartitionGroup;
+import holdfast.QueuePosition;
 import holdfast.RunMissedException;
 import holdfast.RunOnceJob;
 import holdfast.ScheduledJob;
@@ -19,13 +24,16 @@ import holdfast.Worker;
 import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.ZoneId;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.function.BiFunction;
+import org.jspecify.annotations.Nullable;
 
 /** One cell of the conformance suite: a recipe, and the calls of its work. */
 final class ConformanceCell {
@@ -33,6 +41,7 @@ final class ConformanceCell {
   private record Running(Grant grant, BlockingQueue<Json> commands) {}
 
   private final HoldfastClient client;
+  private final @Nullable CompletableFuture<HoldfastSession> opening;
   private final Json start;
   private final String name;
   private final Duration ttl;
@@ -43,7 +52,9 @@ final class ConformanceCell {
   private final Map<Long, Running> works = new ConcurrentHashMap<>();
   private final CompletableFuture<Worker> worker = new CompletableFuture<>();
 
-  ConformanceCell(HoldfastClient client, Json start) {
+  ConformanceCell(
+      HoldfastClient client, @Nullable CompletableFuture<HoldfastSession> opening, Json start) {
+    this.opening = opening;
     this.client = client;
     this.start = start;
     name = start.text("lock");
@@ -60,6 +71,9 @@ final class ConformanceCell {
             time(client.job(name).withTtl(ttl), "maxHoldMs", RunOnceJob::withMaxHold)
                 .runOnce("only", this::work);
         case "lead" -> await(election().start(this::work));
+        case "inspect" -> reportLocks(List.of(describe(client.inspect(name))));
+        case "list" ->
+            reportLocks(client.list(name).stream().map(ConformanceCell::summarize).toList());
         case "schedule" -> await(scheduledJob().start(this::work));
         default -> await(partitionGroup().start(this::work));
       }
@@ -77,6 +91,7 @@ final class ConformanceCell {
     switch (command.text("command")) {
       case "stop" -> worker.join().stop();
       case "close" -> new Thread(() -> closeClient(command)).start();
+      case "closeSession" -> new Thread(this::closeSession).start();
       case "check" -> {
         Grant grant = addressee(command).grant();
         report("checked", about(grant).put("held", grant.isActive()));
@@ -96,6 +111,45 @@ final class ConformanceCell {
       client.close();
     }
     report("closed", new Json());
+  }
+
+  private @Nullable HoldfastSession session() {
+    try {
+      return opening == null ? null : opening.join();
+    } catch (CompletionException e) {
+      throw e.getCause() instanceof HoldfastException cause ? cause : e;
+    }
+  }
+
+  private void closeSession() {
+    try {
+      requireNonNull(session()).close();
+    } catch (HoldfastException e) {
+      System.err.println(e.getMessage());
+    }
+    report("closed", new Json());
+  }
+
+  private void reportLocks(List<Json> locks) {
+    report("listed", new Json().put("locks", locks));
+  }
+
+  private static Json summarize(LockSummary lock) {
+    List<Json> holders =
+        lock.holders().stream()
+            .map(
+                holder ->
+                    new Json()
+                        .put("token", holder.token())
+                        .put("sequence", holder.sequence())
+                        .put("metadata", holder.metadata().isEmpty() ? null : holder.metadata()))
+            .toList();
+    return new Json().put("lock", lock.name()).put("holders", holders);
+  }
+
+  private void reportQueued(QueuePosition queued) {
+    report(
+        "queued", new Json().put("sequence", queued.sequence()).put("position", queued.position()));
   }
 
   private void await(Worker started) throws InterruptedException {
@@ -139,25 +193,38 @@ final class ConformanceCell {
   }
 
   private DistributedLock lock() {
+    HoldfastSession session = session();
+    int limit = (int) start.number("limit");
     DistributedLock lock =
         switch (start.text("mode")) {
-          case "shared" -> client.readLock(name);
-          case "permits" -> client.semaphore(name, (int) start.number("limit"));
-          default -> client.mutex(name);
+          case "shared" ->
+              session == null ? client.readLock(name).withTtl(ttl) : session.readLock(name);
+          case "permits" ->
+              session == null
+                  ? client.semaphore(name, limit).withTtl(ttl)
+                  : session.semaphore(name, limit);
+          default -> session == null ? client.mutex(name).withTtl(ttl) : session.mutex(name);
         };
     if (start.has("timeoutMs")) {
       lock = lock.withMaxWait(Duration.ofSeconds(1));
     }
-    return time(lock.withTtl(ttl), "maxHoldMs", DistributedLock::withMaxHold);
+    if (start.has("metadata")) {
+      lock = lock.withMetadata(start.object("metadata").toMap());
+    }
+    if (start.isTrue("reportQueue")) {
+      lock = lock.withQueueListener(this::reportQueued);
+    }
+    return time(lock, "maxHoldMs", DistributedLock::withMaxHold);
   }
 
   private Election election() {
+    HoldfastSession session = session();
     Election election =
-        client
-            .election(name)
-            .withTtl(ttl)
-            .withValue(start.text("value"))
-            .withErrorHandler(this::reportError);
+        session == null ? client.election(name).withTtl(ttl) : session.election(name);
+    if (start.isTrue("reportQueue")) {
+      election = election.withQueueListener(this::reportQueued);
+    }
+    election = election.withValue(start.text("value")).withErrorHandler(this::reportError);
     return time(election, "maxHoldMs", Election::withMaxHold);
   }
 
@@ -200,7 +267,7 @@ final class ConformanceCell {
   private BlockingQueue<Json> reportStart(Grant grant) {
     BlockingQueue<Json> commands = new LinkedBlockingQueue<>();
     works.put(hasManyWorks ? grant.token() : 0, new Running(grant, commands));
-    Json fields = new Json().put("token", grant.token());
+    Json fields = new Json().put("token", grant.token()).put("sequence", grant.sequence());
     if (grant instanceof Partition partition) {
       fields.put("partition", partition.partitionName());
     } else if (hasManyWorks && grant instanceof ScheduledRun run) {
@@ -224,6 +291,11 @@ final class ConformanceCell {
 
   private Json about(Grant grant) {
     return hasManyWorks ? new Json().put("token", grant.token()) : new Json();
+  }
+
+  private static Json describe(LockDetails lock) {
+    return summarize(lock)
+        .put("waiters", lock.waiters().stream().map(Contender::sequence).toList());
   }
 
   private Json describe(HoldfastException error) {

@@ -77,11 +77,22 @@ final class TestNode implements AutoCloseable {
   }
 
   void breakLock(Grant grant) throws IOException, InterruptedException {
+    post(grant, "break", new Json());
+  }
+
+  /** Makes a call about a grant, such as {@code revoke} or {@code release}. */
+  void post(Grant grant, String action, Json fields) throws IOException, InterruptedException {
     var request =
-        HttpRequest.newBuilder(URI.create(url + Names.lockPath(grant.lockName()) + "/break"))
+        HttpRequest.newBuilder(URI.create(url + Names.lockPath(grant.lockName()) + "/" + action))
             .header("Content-Type", "application/json")
-            .POST(BodyPublishers.ofString(new Json().put("token", grant.token()).toString()));
+            .POST(BodyPublishers.ofString(fields.put("token", grant.token()).toString()));
     assertEquals(200, HTTP.send(request.build(), BodyHandlers.discarding()).statusCode());
+  }
+
+  void revokeSession(String id) throws IOException, InterruptedException {
+    var request =
+        HttpRequest.newBuilder(URI.create(url + "/v1/sessions/" + id + "?revoke=true")).DELETE();
+    assertEquals(204, HTTP.send(request.build(), BodyHandlers.discarding()).statusCode());
   }
 
   @Override

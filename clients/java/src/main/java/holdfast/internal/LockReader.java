@@ -1,0 +1,168 @@
+package holdfast.internal;
+
+import static java.util.Objects.requireNonNull;
+
+import holdfast.HoldfastException;
+import holdfast.LockDetails;
+import holdfast.LockSummary;
+import holdfast.LockSummary.Contender;
+import holdfast.LockSummary.Holder;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** Reads all holders and waiters of a lock, or all locks with a prefix, page by page. */
+final class LockReader {
+  private static final int PAGE_MAX = 1000;
+
+  private record Summary(String name, List<Holder> holders, int queueLength)
+      implements LockSummary {}
+
+  private record Details(
+      String name,
+      List<Holder> holders,
+      int queueLength,
+      List<Contender> waiters,
+      List<Contender> multiLockWaiters)
+      implements LockDetails {}
+
+  private record ListedWaiter(long sequence, Optional<String> sessionId, String owner, String mode)
+      implements Contender {}
+
+  private record ListedHolder(
+      long token,
+      long sequence,
+      Optional<String> sessionId,
+      String owner,
+      String mode,
+      Map<String, @Nullable Object> metadata)
+      implements Holder {}
+
+  /** Gets a page by its path and query. */
+  interface Source {
+    Json get(Request request) throws InterruptedException;
+  }
+
+  private final Source source;
+
+  LockReader(Source source) {
+    this.source = source;
+  }
+
+  /** Returns the request for a page of a lock. Older nodes reject any query. */
+  static Request page(String name, String query) {
+    return Request.get(Names.lockPath(name) + query)
+        .about("lock", name)
+        .expecting(body -> body.has("holders"));
+  }
+
+  LockDetails inspect(String name) throws InterruptedException {
+    Json page = source.get(page(name, ""));
+    if (!page.has("cursor") && isTruncated(page)) {
+      throw cannotPage();
+    }
+    List<Holder> holders = new ArrayList<>(holdersIn(page));
+    List<Json> queue = new ArrayList<>(page.objects("queue"));
+    List<Json> multiLocks = new ArrayList<>(page.objects("waitingForSeveral"));
+    while (page.has("cursor")) {
+      boolean wasShared = page.has("holderCount");
+      page = pageAfter(name, page);
+      if (!page.objects("holders").isEmpty() && !(wasShared && page.has("holderCount"))) {
+        holders.clear(); // The lock has changed hands since the previous page.
+      }
+      holders.addAll(holdersIn(page));
+      queue.addAll(page.objects("queue"));
+      multiLocks.addAll(page.objects("waitingForSeveral"));
+    }
+    Set<Long> granted = holders.stream().map(Holder::sequence).collect(Collectors.toSet());
+    return new Details(
+        name,
+        List.copyOf(holders),
+        (int) page.number("queueLength"),
+        stillWaiting(queue, granted),
+        stillWaiting(multiLocks, granted));
+  }
+
+  List<LockSummary> list(String prefix) throws InterruptedException {
+    String first =
+        "/v1/locks?limit=" + PAGE_MAX + "&prefix=" + Names.encode(requireNonNull(prefix));
+    List<LockSummary> locks = new ArrayList<>();
+    for (String path = first; ; ) {
+      Json page = source.get(Request.get(path).expecting(body -> body.has("locks")));
+      for (Json row : page.objects("locks")) {
+        String name = row.text("lock");
+        locks.add(
+            lacksHolders(row)
+                ? inspect(name)
+                : new Summary(name, holdersIn(row), (int) row.number("queueLength")));
+      }
+      if (!page.has("cursor")) {
+        return List.copyOf(locks);
+      }
+      path = first + "&cursor=" + Names.encode(page.text("cursor"));
+    }
+  }
+
+  private Json pageAfter(String name, Json previous) throws InterruptedException {
+    String query = "?limit=" + PAGE_MAX + "&cursor=" + Names.encode(previous.text("cursor"));
+    try {
+      return source.get(page(name, query));
+    } catch (RejectionException e) {
+      throw e.code().equals("invalid_request") ? cannotPage() : e;
+    }
+  }
+
+  private static boolean lacksHolders(Json page) {
+    return page.number("holderCount") > page.objects("holders").size();
+  }
+
+  private static boolean isTruncated(Json page) {
+    return lacksHolders(page)
+        || page.number("queueLength") > page.objects("queue").size()
+        || page.number("severalCount") > page.objects("waitingForSeveral").size();
+  }
+
+  private static HoldfastException cannotPage() {
+    return new HoldfastException(
+        "invalid_request",
+        "listing all holders and waiters of a lock needs release 2.0.0 or later: upgrade every node");
+  }
+
+  /** Leaves out a cooldown, which the API lists as a holder. */
+  private static List<Holder> holdersIn(Json page) {
+    return page.objects("holders").stream()
+        .filter(holder -> !holder.text("mode").equals("resting"))
+        .<Holder>map(
+            holder ->
+                new ListedHolder(
+                    holder.number("token"),
+                    holder.number("sequence"),
+                    sessionOf(holder),
+                    holder.text("owner"),
+                    holder.text("mode"),
+                    holder.object("metadata").toMap()))
+        .toList();
+  }
+
+  /** Leaves out the waiters of one page that a later one lists as holders. */
+  private static List<Contender> stillWaiting(List<Json> waiters, Set<Long> granted) {
+    return waiters.stream()
+        .filter(waiter -> !granted.contains(waiter.number("sequence")))
+        .<Contender>map(
+            waiter ->
+                new ListedWaiter(
+                    waiter.number("sequence"),
+                    sessionOf(waiter),
+                    waiter.text("owner"),
+                    waiter.text("mode")))
+        .toList();
+  }
+
+  private static Optional<String> sessionOf(Json contender) {
+    return contender.has("session") ? Optional.of(contender.text("session")) : Optional.empty();
+  }
+}

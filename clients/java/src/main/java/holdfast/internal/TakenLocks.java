@@ -1,0 +1,149 @@
+package holdfast.internal;
+
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Tracks the locks that were taken from a session: revoked, broken, or released by another caller.
+ * They have no renewals of their own, so those of the session report them.
+ */
+final class TakenLocks {
+  /**
+   * Comes from a renewal that reports new losses. A grant can arrive after the notice of its loss,
+   * so each request keeps the notice that preceded it, which leads to all later ones. Notices that
+   * no request needs are garbage.
+   */
+  static final class Notice {
+    /** How many locks the session has lost in total. */
+    private final long count;
+
+    private final Map<Long, Json> listedByToken;
+
+    /** Whether the list has all new losses. */
+    private final boolean isComplete;
+
+    private volatile @Nullable Notice next;
+
+    private Notice(long count, Map<Long, Json> listedByToken, boolean isComplete) {
+      this.count = count;
+      this.listedByToken = listedByToken;
+      this.isComplete = isComplete;
+    }
+  }
+
+  private final SessionKeeper session;
+  private final Map<Long, LockKeeper> locks;
+  private volatile Notice latest = new Notice(0, Map.of(), /* isComplete= */ true);
+
+  /** Whether a lock may be gone although no renewal has listed it. */
+  private volatile boolean isInDoubt;
+
+  private boolean isReading;
+
+  TakenLocks(SessionKeeper session, Map<Long, LockKeeper> locks) {
+    this.session = session;
+    this.locks = locks;
+  }
+
+  Notice latest() {
+    return latest;
+  }
+
+  /**
+   * Loses a new lock if a renewal has listed it since the notice. Call it after adding the lock.
+   */
+  void catchUp(LockKeeper keeper, Notice before) {
+    for (Notice notice = before.next; notice != null; notice = notice.next) {
+      Json listed = notice.listedByToken.get(keeper.lock.token());
+      if (listed != null) {
+        lose(keeper, listed);
+      } else if (!notice.isComplete) {
+        isInDoubt = true;
+      }
+    }
+  }
+
+  /** Stops the holders of taken locks, to which the renewal does not apply. */
+  void noteRenewal(Response renewal) {
+    if (renewal.body().number("lost") > latest.count) {
+      record(renewal.body());
+    }
+    // The cluster does not count a lock as lost if a caller names the session to release it.
+    long heldThroughout =
+        locks.values().stream().filter(keeper -> keeper.isHeldSince(renewal.sentAt())).count();
+    if (renewal.body().number("requests") < heldThroughout) {
+      isInDoubt = true;
+    }
+    if (isInDoubt && !isReading) {
+      loseMissingLocks();
+    }
+  }
+
+  private void record(Json renewal) {
+    Notice previous = latest;
+    Map<Long, Json> listed = new HashMap<>();
+    renewal.objects("taken").forEach(entry -> listed.put(entry.number("token"), entry));
+    long newlyListed =
+        listed.keySet().stream()
+            .filter(token -> !previous.listedByToken.containsKey(token))
+            .count();
+    long count = renewal.number("lost");
+    var notice = new Notice(count, listed, newlyListed >= count - previous.count);
+    previous.next = notice;
+    listed.forEach(
+        (token, entry) -> {
+          LockKeeper keeper = locks.get(token);
+          if (keeper != null) {
+            lose(keeper, entry);
+          }
+        });
+    if (!notice.isComplete) {
+      isInDoubt = true;
+    }
+    // This comes last, so that the next renewal repeats the steps that a full heap has failed.
+    latest = notice;
+  }
+
+  private static void lose(LockKeeper keeper, Json listed) {
+    String endedBy = listed.text("endedBy");
+    String detail = endedBy.equals("released") ? "another client released it" : "it was " + endedBy;
+    keeper.lease.lose(
+        endedBy, listed.has("reason") ? detail + " (" + listed.text("reason") + ")" : detail);
+  }
+
+  /** Reads the session, and stops the holders of the locks that it lacks. */
+  private void loseMissingLocks() {
+    Engine engine = session.engine;
+    isInDoubt = false;
+    // A lock that is granted during the read may be missing from the response.
+    List<LockKeeper> known = List.copyOf(locks.values());
+    Request request =
+        Request.get(session.path()).inCluster(session.cluster).expecting(body -> body.has("holds"));
+    Call call = engine.transport.send(request, engine.timeoutMs);
+    isReading = true;
+    call.whenDone(() -> isReading = false);
+    call.onSuccess(
+        response -> {
+          Set<Long> held =
+              response.body().objects("holds").stream()
+                  .map(hold -> hold.number("token"))
+                  .collect(Collectors.toSet());
+          known.stream()
+              .filter(keeper -> !held.contains(keeper.lock.token()))
+              .forEach(keeper -> keeper.lease.lose("", "its session no longer holds it"));
+        });
+    call.onFailure(
+        failure -> {
+          isInDoubt = true; // The next renewal tries again.
+          if (session.lease.isHeld()) {
+            engine.log.warn(
+                "cannot find out which locks session %s has lost: %s"
+                    .formatted(session.id, failure.getMessage()));
+          }
+        });
+  }
+}

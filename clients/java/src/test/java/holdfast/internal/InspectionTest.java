@@ -1,0 +1,122 @@
+package holdfast.internal;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.HeldLock;
+import holdfast.HoldfastException;
+import holdfast.LockDetails;
+import holdfast.LockSummary;
+import holdfast.LockSummary.Contender;
+import holdfast.QueuePosition;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Seeing who holds and who waits. */
+class InspectionTest extends NodeFixture {
+  /** Returns a reader that gets these pages, and then the rejection of an older node. */
+  private static LockReader readerOf(String... pages) {
+    Queue<String> remaining = new ArrayDeque<>(List.of(pages));
+    return new LockReader(
+        request -> {
+          if (remaining.isEmpty()) {
+            throw new RejectionException("invalid_request", "unknown parameter", "");
+          }
+          return Json.parse(remaining.remove());
+        });
+  }
+
+  private static List<Long> sequences(List<? extends Contender> contenders) {
+    return contenders.stream().map(Contender::sequence).toList();
+  }
+
+  @Test
+  void waiterLearnsItsPositionAndOthersSeeIt() throws Exception {
+    Map<String, ?> metadata =
+        Map.of("port", 80L, "load", 0.5, "tags", List.of("a", true), "at", Map.of("zone", "b"));
+    List<QueuePosition> ofFreeLock = new ArrayList<>();
+    HeldLock holder =
+        client.mutex(name).withMetadata(metadata).withQueueListener(ofFreeLock::add).acquire();
+    var queued = new CompletableFuture<QueuePosition>();
+    var waiter =
+        client
+            .mutex(name)
+            .withQueueListener(
+                position -> {
+                  queued.complete(position);
+                  throw new IllegalStateException("a failed listener does not end the wait");
+                });
+    var granted = inThread(() -> waiter.callLocked(grant -> grant.sequence()));
+    long sequence = queued.get().sequence();
+
+    LockDetails lock = client.inspect(name);
+    assertEquals(List.of(holder.sequence()), sequences(lock.holders()));
+    assertEquals(metadata, lock.holders().get(0).metadata());
+    assertEquals(List.of(sequence), sequences(lock.waiters()));
+    assertEquals(1, queued.get().position());
+    assertEquals(List.of(), ofFreeLock);
+    holder.close();
+    assertEquals(sequence, granted.get());
+  }
+
+  @Test
+  void metadataMustBeJson() {
+    for (Object value : List.of(Duration.ZERO, Double.NaN, Map.of(1, 2), "x".repeat(4096))) {
+      assertThrows(
+          IllegalArgumentException.class,
+          () -> client.mutex(name).withMetadata(Map.of("field", value)));
+    }
+  }
+
+  @Test
+  void allHoldersOfASharedLockAreListed() throws Exception {
+    try (var session = client.openSession(Duration.ofHours(1))) {
+      List<Long> held = new ArrayList<>();
+      for (int i = 0; i < 102; i++) {
+        held.add(session.readLock(name).acquire().sequence());
+      }
+      assertEquals(held, sequences(client.inspect(name).holders()));
+      assertEquals(held, sequences(client.list(name).get(0).holders()));
+    }
+  }
+
+  @Test
+  void lockThatChangesHandsBetweenPagesHasOneHolder() throws Exception {
+    LockDetails lock =
+        readerOf(
+                "{holders: [{sequence: 1}], queue: [{sequence: 2}, {sequence: 3}], cursor: 'a'}",
+                "{holders: [{sequence: 2}], queue: [{sequence: 4}], cursor: 'b'}",
+                "{holders: [], queue: [{sequence: 5}]}")
+            .inspect(name);
+    assertEquals(List.of(2L), sequences(lock.holders()));
+    assertEquals(List.of(3L, 4L, 5L), sequences(lock.waiters()));
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      strings = {"{holderCount: 101}", "{queueLength: 101}", "{severalCount: 11}", "{cursor: 'a'}"})
+  void olderNodeThatCannotListEverythingFailsTheCall(String page) {
+    var failure = assertThrows(HoldfastException.class, () -> readerOf(page).inspect(name));
+    assertTrue(failure.getMessage().contains("upgrade every node"));
+  }
+
+  @Test
+  void listFollowsTheCursorPastAnEmptyPage() throws Exception {
+    List<LockSummary> locks =
+        readerOf(
+                "{locks: [{lock: 'a'}], cursor: 'a'}",
+                "{locks: [], cursor: 'b'}",
+                "{locks: [{lock: 'c'}]}")
+            .list("");
+    assertEquals(List.of("a", "c"), locks.stream().map(LockSummary::name).toList());
+  }
+}
