@@ -253,7 +253,7 @@ class LockTest extends NodeFixture {
         TestNode.until(
             () -> {
               assertEquals("billing", reader.engine().transport.headers("", 0).get("X-Team"));
-              return log.count("(HOLDFAST_HEADERS_FILE) hangs") == 1;
+              return log.count("(HOLDFAST_HEADERS_FILE) " + file + " hangs") == 1;
             });
         assertEquals(
             1,
