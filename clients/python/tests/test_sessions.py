@@ -278,8 +278,11 @@ def test_closing_ends_waits_and_keeps_renewing_until_the_work_has_ended(session,
 
 
 def test_work_that_outlasts_the_timeout_of_close_leaves_the_session_to_expire(session, operator, name, gate):
+    manual = session.acquire(f"{name}/manual")
     _, working = start_work(session, name, gate)
     session.close(0)
+    with pytest.raises(holdfast.LockLost, match=f"session {session.id} was closed .* left to expire"):
+        manual.release()
     gate.set()
     assert isinstance(working.exception(TIMEOUT), holdfast.LockLost)
     assert len(operator.holders(name)) == 1

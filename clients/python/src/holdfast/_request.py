@@ -191,7 +191,7 @@ class Request(Activity):
             if self.detect_loss() is not None:
                 return copy.copy(self.loss)
             if self.is_closing:
-                return ClientClosed()
+                return ClientClosed(f"{self.closed_subject()} is closed")
             if self.has_caller_left():
                 return LockLost(f"lock {self.name!r} was released", {"endedBy": "released"})
             return None
@@ -318,6 +318,10 @@ class Request(Activity):
             if not self.is_taken:
                 self.finish(None)
 
+    def closed_subject(self) -> str:
+        """Returns what the application has closed, for messages."""
+        return "the client"
+
     def is_working(self) -> bool:
         # A task whose event loop has been closed never continues.
         is_stranded = isinstance(self.holder, asyncio.Task) and self.holder.get_loop().is_closed()
@@ -349,7 +353,7 @@ class Request(Activity):
         if self.needs_lease():
             self.is_abandoned = True
             cause = "before its holder released it" if self.holder is None else "and the work did not stop"
-            self.lose(LockLost(f"the client was closed {cause}, so it is left to expire"))
+            self.lose(LockLost(f"{self.closed_subject()} was closed {cause}, so it is left to expire"))
         super().abandon()
 
     # The protocol reports its progress.

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 from ._activity import Activity
 from ._clock import now
-from ._errors import ClientClosed, HoldfastError, LockLost, SessionEnded, logger
+from ._errors import LockLost, SessionEnded, logger
 from ._lease import MemberLease
 from ._request import Request
 from ._session_protocol import MemberProtocol, MultiLockMemberProtocol, SessionProtocol
@@ -73,12 +73,8 @@ class SessionRequest(Request):
         if reason is not None:
             raise reason
 
-    def stop_reason(self) -> HoldfastError | None:
-        reason = super().stop_reason()
-        return self.closing_error() if isinstance(reason, ClientClosed) else reason
-
-    def closing_error(self) -> ClientClosed:
-        return ClientClosed(f"{self.subject} is closed") if self.releases_manual_locks else ClientClosed()
+    def closed_subject(self) -> str:
+        return self.subject if self.releases_manual_locks else super().closed_subject()
 
     def lose(self, loss: LockLost) -> None:
         """The session's thread wakes up, and tells the members."""
@@ -215,9 +211,8 @@ class MemberRequest(Request):
             self.session.check_open()
         super().take()
 
-    def stop_reason(self) -> HoldfastError | None:
-        reason = super().stop_reason()
-        return self.session.closing_error() if isinstance(reason, ClientClosed) else reason
+    def closed_subject(self) -> str:
+        return self.session.closed_subject()
 
     def detect_loss(self) -> LockLost | None:
         session = self.session

@@ -111,7 +111,9 @@ class SessionProtocol(LeaseProtocol):
         for member in session.activities():
             if session.loss is not None:
                 member.detect_loss()
-            elif member.is_manual() and session.releases_manual_locks and not session.is_abandoned:
+            elif session.is_abandoned:
+                member.abandon()
+            elif member.is_manual() and session.releases_manual_locks:
                 member.finish(None)
 
     def _close(self) -> None:
