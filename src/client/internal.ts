@@ -21,6 +21,8 @@ export type {
 } from './calls/responses.ts'
 export { acceptingApiType, isCount, isRecord, isString, listOf, orAbsent, orNull, shapeOf } from './calls/shapes.ts'
 export type { Checked } from './calls/shapes.ts'
+export { isLackOfPages, lacksHolders } from './calls/whole-lock.ts'
+export type { WholeLock } from './calls/whole-lock.ts'
 export { processEnvironment, singleThreadEnvironment } from './environment.ts'
 export { RunningSchedule } from './jobs/schedule.ts'
 export { LockClient } from './lock-client.ts'
@@ -42,6 +44,7 @@ export { describeFailure, reportOf } from './shared/run-outcome.ts'
 export type { AttemptReport, StopRequest } from './shared/run-outcome.ts'
 export { checkLockName, checkShare, permitsMax, resolveOptions, ttlMaxMs, ttlMinMs } from './shared/options.ts'
 export type {
+  AcquireOptions,
   BreakResult,
   ClientLock,
   ClientOptions,

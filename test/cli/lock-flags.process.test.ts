@@ -1,8 +1,8 @@
-// Tests multi-locks, lock delays and `break` through the CLI.
+// Tests multi-locks, lock delays, `break`, queue positions and long lists of holders through the CLI.
 import t from 'tap'
 import { callCluster } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import { environmentFor, holdfast, isFree, start } from '../support/processes/command-line.ts'
+import { environmentFor, holdfast, isFree, start, waitersOf } from '../support/processes/command-line.ts'
 
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
 const here = environmentFor(url)
@@ -28,6 +28,32 @@ t.test('run --also waits for all its locks, and its command is terminated when o
   t.match(await holdfast(t, ['break', 'b', '--reason', 'it hangs'], here), { code: 0, out: /^took b from both/ })
   t.match(await run.ended, { code: 114, err: 'b was lost (it was broken by force: "it hangs")' })
   t.ok(await isFree(url, 'a'))
+})
+
+t.test('--show-position prints the sequence number that the command later gets', async (t) => {
+  const token = (await holdfast(t, ['acquire', 'line', '--ttl', '10m', '--show-position'], here)).out.trim()
+  const command = ['--show-position', '--', 'sh', '-c', 'echo "$HOLDFAST_SEQUENCE"']
+  const waiters = []
+  for (const verb of [['run', '--wait', '10m'], ['elect']]) {
+    const position = waiters.push(start(t, [...verb, 'line', ...command], here))
+    await until('it waits', async () => (await waitersOf(url, 'line')) === position)
+  }
+  await holdfast(t, ['release', 'line', token], here)
+  for (const [index, { ended }] of waiters.entries()) {
+    const { out, err } = await ended
+    t.match(err, `holdfast: waiting for line at position ${index + 1}, with sequence number ${Number(out)}\n`)
+  }
+})
+
+t.test('show and ls list every holder of a large group', async (t) => {
+  const join = (index: number) =>
+    callCluster(`${url}/v1/locks/crowd/acquire`, { body: { mode: 'shared', ttlMs: 600_000, owner: `member-${index}` } })
+  await Promise.all(Array.from({ length: 100 }, (_, index) => join(index)))
+  await join(100)
+  t.match(JSON.parse((await holdfast(t, ['show', 'crowd', '--json'], here)).out), { holders: { length: 101 } })
+  t.match(JSON.parse((await holdfast(t, ['ls', '--owner', 'member-100', '--json'], here)).out), {
+    locks: [{ lock: 'crowd', holders: { length: 101 } }],
+  })
 })
 
 t.test('close-sessions leaves a lock with its holder, unless it is forced', async (t) => {

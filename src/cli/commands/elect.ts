@@ -25,6 +25,8 @@ import type { Command } from 'commander'
 import { Option } from 'commander'
 import { Failure, failureOf } from '../common/failures.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
+import { positionReportOf, showPositionOption } from '../common/lock-flags.ts'
+import type { PositionFlags } from '../common/lock-flags.ts'
 import { isUnderNohup } from '../supervise/inheritance.ts'
 import { SignalHandler } from '../supervise/signals.ts'
 import { commandAfterDashes, prepare, runUnderLock } from '../supervise/under-lock.ts'
@@ -32,7 +34,7 @@ import type { PreparedCommand } from '../supervise/under-lock.ts'
 import { printable } from '../output/table.ts'
 import { watchHolder } from './watch.ts'
 
-interface ElectFlags extends ConnectionFlags {
+interface ElectFlags extends ConnectionFlags, PositionFlags {
   readonly ttl: number
   readonly grace?: number
   readonly linger?: number
@@ -63,6 +65,7 @@ export function addElect(program: Command): void {
     .addOption(forwardReloadOption())
     .addOption(ownerOption())
     .addOption(new Option('--value <text>', 'value to publish while leader, such as an address').argParser(plainText))
+    .addOption(showPositionOption())
   command.addHelpText('after', details)
   withCluster(command, async (cluster, name: string, words: readonly string[], flags: ElectFlags) => {
     const isWatching = words.length === 0 && !process.argv.includes('--')
@@ -78,7 +81,7 @@ export function addElect(program: Command): void {
   })
 }
 
-const candidateFlags = ['--ttl', '--grace', '--linger', '--forward-reload', '--owner', '--value']
+const candidateFlags = ['--ttl', '--grace', '--linger', '--forward-reload', '--owner', '--value', '--show-position']
 
 const about =
   'Campaign in a leader election, and run the command while this process is the leader. Without a command, print ' +
@@ -120,7 +123,8 @@ async function elect(cluster: Cluster, name: string, command: readonly string[],
     enter: async () => {
       const term = (prepared ??= await prepareTerm())
       const metadata = { value: flags.value ?? null }
-      return { prepared: term, lock: await client.acquire(name, { waitMs, signal: signals.ended, metadata }) }
+      const options = { waitMs, signal: signals.ended, metadata, ...positionReportOf(name, flags, output) }
+      return { prepared: term, lock: await client.acquire(name, options) }
     },
     serve: async (term) => {
       prepared = null

@@ -1,7 +1,8 @@
 // `ls`, `show`, `history` and `sessions`: list and inspect locks and sessions.
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { isHoldfastError } from '../../client/internal.ts'
+import { isHoldfastError, isLackOfPages, lacksHolders } from '../../client/internal.ts'
+import type { LockPage, WholeLock } from '../../client/internal.ts'
 import { readPages, withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { hint, ifAvailable, readDeadlocks, readGroup, readHistory } from '../common/diagnostics.ts'
@@ -9,7 +10,7 @@ import { Failure, failureOf, withLockName } from '../common/failures.ts'
 import { count, limitOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { durationText } from '../output/durations.ts'
-import { cellMax, tableLines } from '../output/table.ts'
+import { cellMax, printable, tableLines } from '../output/table.ts'
 import {
   byName,
   deadlockLines,
@@ -45,10 +46,7 @@ export function addLs(program: Command): void {
     .summary('list locks that have holders or waiters')
     .description('List the locks that have holders or waiters, sorted by name.')
     .argument('[prefix]', 'list only locks with this prefix', '')
-    .option(
-      '--owner <text>',
-      'list only locks that have this text in the owner or identity of one of their first ten holders',
-    )
+    .option('--owner <text>', 'list only locks that have this text in the owner or identity of one of their holders')
     .addOption(limitOption())
     .addOption(staleOption())
   withCluster(command, ls)
@@ -58,7 +56,7 @@ export function addShow(program: Command): void {
   const command = withExamples(program.command('show'), 'holdfast show nightly-report')
     .summary('show the holders and waiters of a lock')
     .description(
-      'Show the holders of a lock and when they last renewed it, and the first 100 waiters and what blocks them. A lock without holders is shown as free.',
+      'Show the holders of a lock and when they last renewed it, and its waiters and what blocks them. A lock without holders is shown as free.',
     )
     .argument('<name>', 'lock name')
     .addOption(staleOption())
@@ -86,8 +84,23 @@ async function readOrSuggestStale<Result>(
   })
 }
 
+/** Operators need this command during an upgrade, so a node that cannot list the whole lock causes only a remark. */
+function readLock({ operations, output }: Cluster, name: string, flags: StaleFlags): Promise<WholeLock> {
+  return readOrSuggestStale(flags, async (consistency) => {
+    try {
+      return await operations.wholeLock(name, {}, { consistency })
+    } catch (error) {
+      if (!isLackOfPages(error)) throw error
+      output.remark(
+        `showing only the first holders and waiters of ${printable(name)}, because a node is older than release 2.0.0`,
+      )
+      return operations.lock(name, {}, { consistency })
+    }
+  })
+}
+
 async function show(cluster: Cluster, name: string, flags: StaleFlags): Promise<void> {
-  const lock = await readOrSuggestStale(flags, (consistency) => cluster.operations.lock(name, {}, { consistency }))
+  const lock = await readLock(cluster, name, flags)
   const { output } = cluster
   output.result(lock, () => lockLines(lock))
   // The hints need a quorum.
@@ -149,7 +162,9 @@ async function ls(cluster: Cluster, prefix: string, flags: LsFlags): Promise<voi
     const { locks, cursor } = await readOrSuggestStale(flags, (consistency) =>
       cluster.operations.locks({ consistency, ...page, ...filter }),
     )
-    const items = locks.filter(
+    // The table shows only the first holder of each lock, and how many there are.
+    const rows = cluster.output.isJson || owner !== undefined ? await withAllHolders(cluster, locks, flags) : locks
+    const items = rows.filter(
       ({ holders }) => owner === undefined || holders.some((one) => ownerText(one, '').includes(owner)),
     )
     return { items, cursor }
@@ -161,6 +176,19 @@ async function ls(cluster: Cluster, prefix: string, flags: LsFlags): Promise<voi
   if (isCut) output.remark(`showing only the first ${flags.limit}; increase --limit to see more`)
   for (const names of lookalikes(items.map(({ lock }) => lock)))
     output.remark(`these names look alike, but are different locks: ${names.map(escapeName).join(', ')}`)
+}
+
+async function withAllHolders(
+  cluster: Cluster,
+  locks: LockPage['locks'],
+  flags: StaleFlags,
+): Promise<LockPage['locks']> {
+  const rows: LockPage['locks'][number][] = []
+  for (const row of locks) {
+    const { holders, holderCount } = lacksHolders(row) ? await readLock(cluster, row.lock, flags) : row
+    rows.push({ ...row, holders, holderCount })
+  }
+  return rows
 }
 
 /**

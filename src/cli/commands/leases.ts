@@ -20,8 +20,10 @@ import {
   runOf,
   modeOf,
   modeOptions,
+  positionReportOf,
+  showPositionOption,
 } from '../common/lock-flags.ts'
-import type { HoldLimitFlags, MultiLockFlags, ModeFlags } from '../common/lock-flags.ts'
+import type { HoldLimitFlags, MultiLockFlags, ModeFlags, PositionFlags } from '../common/lock-flags.ts'
 import { SignalHandler } from '../supervise/signals.ts'
 import { printable } from '../output/table.ts'
 
@@ -30,7 +32,7 @@ const defaultOwner = `${hostname()}:${process.ppid}`
 /** The longest wait allowed for a request without a session. */
 const waitMaxMs = 240_000
 
-interface AcquireFlags extends ConnectionFlags, ModeFlags, RunOptions, HoldLimitFlags, MultiLockFlags {
+interface AcquireFlags extends ConnectionFlags, ModeFlags, RunOptions, HoldLimitFlags, MultiLockFlags, PositionFlags {
   readonly ttl: number
   readonly wait: number
   readonly owner?: string
@@ -65,6 +67,7 @@ export function addAcquire(program: Command): void {
         .default(10_000, '10s')
         .argParser(duration({ maxMs: waitMaxMs })),
     )
+    .addOption(showPositionOption())
     .addOption(ownerOption())
   for (const option of [...holdLimitOptions(), alsoOption(), ...modeOptions(), ...onceOptions()])
     command.addOption(option)
@@ -130,6 +133,7 @@ async function acquire(cluster: Cluster, lock: string, flags: AcquireFlags): Pro
       ...share,
       ...run,
       ...holdLimitsOf(flags),
+      ...positionReportOf(lock, flags, output),
       others: flags.also,
       owner: flags.owner ?? defaultOwner,
     })

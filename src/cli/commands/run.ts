@@ -32,9 +32,10 @@ import {
   runOf,
   modeOf,
   modeOptions,
+  positionReportOf,
+  showPositionOption,
 } from '../common/lock-flags.ts'
-import type { HoldLimitFlags, MultiLockFlags, ModeFlags, OnceFlags } from '../common/lock-flags.ts'
-import type { Output } from '../output/output.ts'
+import type { HoldLimitFlags, MultiLockFlags, ModeFlags, OnceFlags, PositionFlags } from '../common/lock-flags.ts'
 import { isEnclosingRun } from '../common/enclosing-runs.ts'
 import { isUnderNohup } from '../supervise/inheritance.ts'
 import { signalCode, SignalHandler } from '../supervise/signals.ts'
@@ -43,7 +44,7 @@ import { commandAfterDashes, prepare, runUnderLock } from '../supervise/under-lo
 import type { PreparedCommand, UnderLockOptions } from '../supervise/under-lock.ts'
 import { holderState, ownerText, withheldText } from '../output/lock-tables.ts'
 
-export interface RunFlags extends ConnectionFlags, ModeFlags, OnceFlags, HoldLimitFlags, MultiLockFlags {
+export interface RunFlags extends ConnectionFlags, ModeFlags, OnceFlags, HoldLimitFlags, MultiLockFlags, PositionFlags {
   readonly ttl: number
   readonly wait: number
   /** Without this, each run that cron starts during a pause would wait, and all would execute after the resume. */
@@ -76,6 +77,7 @@ export function addRun(program: Command): void {
     .argument('<command...>', 'command to run and its arguments, after --')
     .addOption(ttlOption())
     .addOption(waitOption('10s'))
+    .addOption(showPositionOption())
     .addOption(minHoldOption())
     .addOption(graceOption())
     .addOption(lingerOption({ isService: false }))
@@ -156,6 +158,7 @@ Environment of the command:
   HOLDFAST_LOCK         lock name
   HOLDFAST_TOKEN        fencing token; pass it to guarded reads and writes
   HOLDFAST_TOKENS       with --also: the tokens of all locks, in order
+  HOLDFAST_SEQUENCE     sequence number of the request
   HOLDFAST_READING_TOKEN
                         with --shared: token to send with every read, instead
                         of HOLDFAST_TOKEN, which would fence off other readers
@@ -198,7 +201,7 @@ async function run(cluster: Cluster, name: string, command: readonly string[], f
   })
   const client = cluster.openClient({ ttlMs: flags.ttl, owner: flags.owner })
   try {
-    const end = await runLocked({ client, name, flags, prepared, signals, output })
+    const end = await runLocked({ cluster, client, name, flags, prepared, signals })
     // Ctrl-C must stop the calling script even if it came too late for the command.
     const interrupted = signals.code === signalCode('SIGINT') ? signals.code : null
     if (end.kind === 'ended') return interrupted ?? end.code
@@ -237,25 +240,27 @@ function stateAfterLoss({ isUnstarted, hasSurvivors }: Extract<CommandResult, { 
 type RunResult = CommandResult & { readonly lock?: string | undefined; readonly why?: string | undefined }
 
 interface RunContext {
+  readonly cluster: Cluster
   readonly client: LockClient
   readonly name: string
   readonly flags: RunFlags
   readonly prepared: PreparedCommand
   readonly signals: SignalHandler
-  readonly output: Output
 }
 
-async function runLocked({ client, name, flags, prepared, signals, output }: RunContext): Promise<RunResult> {
+async function runLocked({ cluster, client, name, flags, prepared, signals }: RunContext): Promise<RunResult> {
+  const { output } = cluster
   const { minHold: minHoldMs } = flags
-  const isSkipped = flags.skipsIfPaused === true && (await isPaused(client, name, signals.ended))
+  const isSkipped = flags.skipsIfPaused === true && (await isPaused(cluster, name, signals.ended))
   const acquireOptions = {
     ...modeOf(flags),
     ...runOf(flags, retryDefaultMs),
     ...holdLimitsOf(flags),
+    ...positionReportOf(name, flags, output),
     waitMs: isSkipped ? 0 : flags.wait,
     signal: signals.ended,
   }
-  using remarks = explainWait(client, name, output, flags.also)
+  using remarks = explainWait(cluster, name, flags.also)
   const runNow = async (lock: UnderLockOptions['lock']): Promise<RunResult> => {
     remarks[Symbol.dispose]()
     const grantedAt = performance.now()
@@ -287,6 +292,7 @@ function asOneLock(group: LockGroup): UnderLockOptions['lock'] {
   return {
     name: first.name,
     token: first.token,
+    sequence: first.sequence,
     locks: group.locks,
     signal: group.signal,
     remainingMs: () => group.remainingMs(),
@@ -302,12 +308,12 @@ const quietMs = 2000
  * Tells a user at a terminal why an acquire takes long: who holds the lock, or that no node responds. Logs and cron
  * mail get the message only for a nested `run` on the same lock. Dispose of the result when the wait ends.
  */
-function explainWait(client: LockClient, name: string, output: Output, others: readonly string[] = []): Disposable {
+function explainWait(cluster: Cluster, name: string, others: readonly string[] = []): Disposable {
   const waitEnded = new AbortController()
   const explain = async (): Promise<void> => {
-    const reasons = await Promise.all([name, ...others].map((each) => waitReason(client, each, waitEnded.signal)))
+    const reasons = await Promise.all([name, ...others].map((each) => waitReason(cluster, each, waitEnded.signal)))
     const why = reasons.find((reason) => reason !== null) ?? null
-    if (why !== null && !waitEnded.signal.aborted) output.remark(why)
+    if (why !== null && !waitEnded.signal.aborted) cluster.output.remark(why)
   }
   const timer =
     isatty(2) || [name, ...others].some((each) => isEnclosingRun(each))
@@ -322,14 +328,14 @@ function explainWait(client: LockClient, name: string, output: Output, others: r
 }
 
 /** A failure of this read is left to the acquire that follows it. */
-async function isPaused(client: LockClient, name: string, signal: AbortSignal): Promise<boolean> {
-  const lock = await client.inspect(name, { signal, timeoutMs: 2000 }).catch(() => null)
+async function isPaused(cluster: Cluster, name: string, signal: AbortSignal): Promise<boolean> {
+  const lock = await cluster.operations.lock(name, { signal, timeoutMs: 2000 }).catch(() => null)
   return lock?.pause !== undefined
 }
 
-async function waitReason(client: LockClient, name: string, signal: AbortSignal): Promise<string | null> {
+async function waitReason(cluster: Cluster, name: string, signal: AbortSignal): Promise<string | null> {
   try {
-    const lock = await client.inspect(name, { signal, timeoutMs: quietMs })
+    const lock = await cluster.operations.lock(name, { signal, timeoutMs: quietMs })
     const [holder] = lock.holders
     const withheld = withheldText(lock)
     if (holder === undefined) return withheld === null ? null : `waiting: ${printable(name)} is ${withheld}`

@@ -319,7 +319,7 @@ async function openService(
   const client = cluster.openClient({ ttlMs, owner: flags.owner, onTrouble })
   printWarningsAsRemarks(output)
   warnOfJoinedHeaders(cluster)
-  const probeKey = cluster.hasKeyFile ? () => client.inspect(name) : null
+  const probeKey = cluster.hasKeyFile ? () => client.leader(name) : null
   const runner = new CommandRunner({ prepared, drainMs, probeKey, signals, output })
   return { client, runner, options: { ...holdLimitsOf(flags), retryMs: flags.retryDelay, signal: runner.interrupted } }
 }

@@ -1,8 +1,10 @@
 // The lock flags that `run` and `acquire` share, and their conversion to client options: maximum hold time, lock delay,
-// multi-lock, shared mode, semaphore permits and run-once jobs.
+// multi-lock, shared mode, semaphore permits, run-once jobs and the queue position.
 import { Option } from 'commander'
 import { lockDelayMaxMs, permitsMax, runAttemptsMax, ttlMaxMs, ttlMinMs } from '../../client/internal.ts'
-import type { HoldingOptions, RunOptions, ShareOptions } from '../../client/internal.ts'
+import type { AcquireOptions, HoldingOptions, RunOptions, ShareOptions } from '../../client/internal.ts'
+import type { Output } from '../output/output.ts'
+import { printable } from '../output/table.ts'
 import { Failure } from './failures.ts'
 import { count, duration, plainText } from './flags.ts'
 
@@ -24,6 +26,27 @@ export interface ModeFlags {
   readonly shared?: true
   readonly limit?: number
   readonly permits?: number
+}
+
+export interface PositionFlags {
+  readonly showPosition?: true
+}
+
+export function showPositionOption(): Option {
+  return new Option(
+    '--show-position',
+    'if the request has to wait, print its queue position and sequence number on stderr',
+  )
+}
+
+export function positionReportOf(name: string, flags: PositionFlags, output: Output): Pick<AcquireOptions, 'onQueued'> {
+  if (flags.showPosition !== true) return {}
+  return {
+    onQueued: ({ sequence, position }) => {
+      const place = position === null ? '' : ` at position ${position}`
+      output.remark(`waiting for ${printable(name)}${place}, with sequence number ${sequence}`)
+    },
+  }
 }
 
 export function holdLimitOptions(): readonly Option[] {

@@ -29,7 +29,9 @@ import type { WatchdogLink } from './watchdog-link.ts'
 
 export interface CommandOptions extends LaunchOptions {
   readonly lock: Pick<Lock, 'name' | 'token' | 'signal' | 'remainingMs'> &
-    Partial<Pick<ClientLock, 'run' | 'mode' | 'fence'>> & { readonly locks?: readonly Pick<Lock, 'name' | 'token'>[] }
+    Partial<Pick<ClientLock, 'run' | 'mode' | 'fence' | 'sequence'>> & {
+      readonly locks?: readonly Pick<Lock, 'name' | 'token'>[]
+    }
   /** Further environment variables for the command. */
   readonly variables?: Readonly<Record<string, string>>
   readonly graceMs: number
@@ -460,6 +462,7 @@ function environmentFor(options: CommandOptions): NodeJS.ProcessEnv {
     HOLDFAST_TOKEN: String(lock.token),
     // An undefined value also removes the variable if it was inherited from an enclosing `holdfast run`.
     HOLDFAST_TOKENS: lock.locks?.map(({ token }) => token).join(' '),
+    HOLDFAST_SEQUENCE: lock.sequence?.toString(),
     // The same value that `readingToken` in src/guard computes.
     HOLDFAST_READING_TOKEN: mode === 'shared' && fence !== null ? String(fence + 1) : undefined,
     HOLDFAST_ONCE: lock.run?.name,

@@ -122,7 +122,7 @@ export const isProclaimed = acceptingApiType<Static<typeof api.ProclaimResponse>
   shapeOf({ lock: isString, token: isCount, revision: isCount }),
 )
 export const isStillWaiting = acceptingApiType<Static<typeof api.QueuePosition>>()(
-  shapeOf({ requestId: isString, pause: orAbsent(isPause) }),
+  shapeOf({ requestId: isString, sequence: isCount, position: orAbsent(isCount), pause: orAbsent(isPause) }),
 )
 export const isGrantRenewed = acceptingApiType<Static<typeof api.RenewGrantResponse>>()(
   shapeOf({ token: isCount, validForMs: isCount }),
@@ -199,7 +199,12 @@ const waiter = {
 }
 const isMultiLockWaiter = shapeOf({ ...waiter, locks: listOf(isString), busy: listOf(isString) })
 export const isLockView = acceptingApiType<Static<typeof api.LockView>>()(
-  shapeOf({ ...lockFields, queue: listOf(shapeOf(waiter)), waitingForSeveral: orAbsent(listOf(isMultiLockWaiter)) }),
+  shapeOf({
+    ...lockFields,
+    queue: listOf(shapeOf(waiter)),
+    waitingForSeveral: orAbsent(listOf(isMultiLockWaiter)),
+    cursor: orAbsent(orNull(isString)),
+  }),
 )
 export const isLocksView = acceptingApiType<Static<typeof api.LocksView>>()(
   shapeOf({ locks: listOf(shapeOf(lockFields)), cursor: orNull(isString) }),

@@ -138,7 +138,7 @@ export async function sendAcquire(
     Pick<LockOptions, 'owner'>,
 ): Promise<LockGrant> {
   const { lock } = request
-  const { others, timeoutMs } = options
+  const { others, onQueued, timeoutMs } = options
   // A multi-lock is always exclusive, and its request has no `mode` field.
   const mode = others === undefined ? options.mode : undefined
   const waits = (): void => {
@@ -156,7 +156,8 @@ export async function sendAcquire(
     await resources.confirmReleases(lock, { signal: request.signal, timeoutMs: withinMs })
   }
   try {
-    const send = () => operations.acquire(withLockOptions(options, { mode, others, timeoutMs, waits, ...request }))
+    const send = () =>
+      operations.acquire(withLockOptions(options, { mode, others, timeoutMs, waits, onQueued, ...request }))
     return await trace(channels.acquire, () => ({ locks: [lock, ...(others ?? [])] }), send)
   } catch (error) {
     if (!isHoldfastError(error) || (error.code !== 'lock_held' && error.code !== 'wait_timeout')) throw error

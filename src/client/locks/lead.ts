@@ -4,16 +4,15 @@ import type { Period } from '../shared/clock.ts'
 import { categoryOf, closed, isHoldfastError } from '../shared/errors.ts'
 import { report, runGuarded } from '../shared/report.ts'
 import { listenTo } from '../shared/stop-signal.ts'
-import type { ClientWork, LeadOptions } from '../shared/types.ts'
-import { runCampaign } from './campaign.ts'
+import type { AcquireOptions, ClientWork, LeadOptions } from '../shared/types.ts'
+import { campaignFailed, leaderMetadata, runCampaign } from './campaign.ts'
 import type { TermEnd } from './campaign.ts'
 import type { ClientContext } from './context.ts'
-import { campaignFailed, leaderMetadata } from './election.ts'
 import { rejectLazyResult } from './lazy-work.ts'
 import type { HeldLock } from './lock.ts'
-import { acquireInDedicatedSession } from './long-wait.ts'
-import type { HeldSession } from './session.ts'
+import type { Nested } from './scope.ts'
 import { runUnderLock } from './with-lock.ts'
+import type { WorkContext } from './with-lock.ts'
 
 export interface LeadRequest {
   readonly name: string
@@ -21,13 +20,23 @@ export interface LeadRequest {
   readonly work: ClientWork<unknown>
 }
 
+/** Waits until a term starts. The signal of `options` ends the wait. */
+export type EnterTerm = (name: string, options: Nested<AcquireOptions>) => Promise<HeldLock>
+
+/** The scope and the resources are those of the client or session that the campaign ends with. */
+type LeadContext = WorkContext & Pick<ClientContext, 'closing'>
+
 type ErrorReporter = (subject: string, error: unknown) => void
 
 /**
  * Resolves when the work returns while still leading, or when the caller or the client stops the campaign. If `onError`
  * throws or rejects, that stops the campaign in the same way, and this call rejects.
  */
-export async function lead(context: ClientContext, { name, options: given, work }: LeadRequest): Promise<void> {
+export async function lead(
+  context: LeadContext,
+  { name, options: given, work }: LeadRequest,
+  enter: EnterTerm,
+): Promise<void> {
   const { signal: caller, onError } = given
   if (caller?.aborted === true || context.closing.aborted) return
   const stopping = new AbortController()
@@ -47,14 +56,10 @@ export async function lead(context: ClientContext, { name, options: given, work 
   // The campaign does not wait for the callback, which may be slow or may itself wait for the campaign to end.
   const reportError: ErrorReporter = (subject, error) =>
     onError === undefined ? report(subject, error) : void runGuarded(() => onError(error), onCallbackError)
-  let session: HeldSession | null = null
   try {
     await runCampaign(context, {
       signal: stopping.signal,
-      enter: async (stop) => {
-        await session?.closeLost(stop)
-        return acquireInDedicatedSession(context, name, { ...options, signal: stop }, (opened) => (session = opened))
-      },
+      enter: (stop) => enter(name, { ...options, signal: stop }),
       serve: (lock) => serveTerm(context, (leadership = lock), { name, options, work }, reportError),
       onError: (error) => reportError(campaignFailed(name), error),
     })
@@ -67,7 +72,7 @@ export async function lead(context: ClientContext, { name, options: given, work 
 }
 
 async function serveTerm(
-  context: ClientContext,
+  context: LeadContext,
   lock: HeldLock,
   request: LeadRequest,
   reportError: ErrorReporter,

@@ -7,6 +7,7 @@ import { callMaxMs } from '../shared/options.ts'
 import { acquireWithoutSession, WaitBudget, waitDefaultMs } from './acquire.ts'
 import type { InternalAcquireOptions } from './acquire.ts'
 import type { ClientContext } from './context.ts'
+import type { EnterTerm } from './lead.ts'
 import type { HeldLock } from './lock.ts'
 import type { Nested } from './scope.ts'
 import { HeldSession } from './session.ts'
@@ -50,4 +51,13 @@ export function acquireInDedicatedSession(
       })
     })
   })
+}
+
+/** Gives each term of `lead` a session of its own, so that the campaign outlasts the loss of one. */
+export function inDedicatedSessions(context: ClientContext): EnterTerm {
+  let session: HeldSession | null = null
+  return async (name, options) => {
+    await session?.closeLost(options.signal)
+    return acquireInDedicatedSession(context, name, options, (opened) => (session = opened))
+  }
 }

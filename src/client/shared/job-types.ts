@@ -48,7 +48,7 @@ export type When = string | { readonly cron: string; readonly timeZone: string }
 export type ScheduledWork = (attempt: RunAttempt & { readonly plannedAt: Date }) => unknown
 
 /** The options of `schedule`. */
-export interface ScheduleOptions extends Omit<OnceOptions, 'waitMs'> {
+export interface ScheduleOptions extends Omit<OnceOptions, 'waitMs' | 'onQueued'> {
   /** The IANA time zone of a cron expression that is given alone, such as `Europe/Berlin`. Default: UTC. */
   readonly timeZone?: string | undefined
   /**

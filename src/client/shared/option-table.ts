@@ -78,6 +78,7 @@ const minHoldMs = rule(
 )
 /** Any wait is allowed, because a long one gets a dedicated session. */
 const waitMs: Check = (value) => checkWait(value, { hasSession: true })
+const waiting = { waitMs, onQueued: callback }
 const retryMs = rule('a number of milliseconds above 0', (ms) => typeof ms === 'number' && ms > 0)
 const value: Check = (given) => checkMetadata({ value: given })
 
@@ -97,10 +98,11 @@ const oneLock = {
 }
 /** `lead` waits forever, so it has no use for `timeoutMs`. */
 const { timeoutMs: _timeoutMs, ...withoutTimeout } = oneLock
+const campaign = { ...withoutTimeout, value, onQueued: callback, onError: callback }
 const multiLock = {
   ...grant,
+  ...waiting,
   minHoldMs,
-  waitMs,
   mode: singleLockOnly,
   limit: singleLockOnly,
   permits: singleLockOnly,
@@ -119,9 +121,9 @@ const run = {
   retryMs: jobOption,
   keep: jobOption,
 }
-const acquire = { ...oneLock, ...lease, waitMs } satisfies Checks<AcquireOptions>
+const acquire = { ...oneLock, ...lease, ...waiting } satisfies Checks<AcquireOptions>
 const tryAcquire = { ...oneLock, ...lease, retry: checkRetry } satisfies Checks<TryAcquireOptions>
-const acquireInSession = { ...oneLock, waitMs } satisfies Checks<InSession<AcquireOptions>>
+const acquireInSession = { ...oneLock, ...waiting } satisfies Checks<InSession<AcquireOptions>>
 const acquireAll = { ...multiLock, ...lease } satisfies Checks<AcquireAllOptions>
 
 const checkedCalls = {
@@ -146,7 +148,7 @@ const checkedCalls = {
   tryWithLock: tryAcquire,
   acquireAll,
   withLocks: acquireAll,
-  once: { ...run, waitMs } satisfies Checks<OnceOptions>,
+  once: { ...run, ...waiting } satisfies Checks<OnceOptions>,
   schedule: {
     ...run,
     timeZone: checkedWhereUsed,
@@ -177,7 +179,7 @@ const checkedCalls = {
     onLost: callback,
     onError: callback,
   } satisfies Checks<ElectOptions>,
-  lead: { ...withoutTimeout, ...lease, value, onError: callback } satisfies Checks<LeadOptions>,
+  lead: { ...campaign, ...lease } satisfies Checks<LeadOptions>,
   session: { ...grant, ...lease, name: (text) => checkLabel('name', text) } satisfies Checks<SessionOptions>,
   adopt: { ...call, ...lease } satisfies Checks<AdoptOptions>,
   break: { ...call, token: checkToken, reason: (text) => checkLabel('reason', text) } satisfies Checks<BreakOptions>,
@@ -214,6 +216,7 @@ const checkedCalls = {
   'session.withLock': acquireInSession,
   'session.tryAcquire': { ...oneLock, retry: checkRetry } satisfies Checks<InSession<TryAcquireOptions>>,
   'session.acquireAll': multiLock satisfies Checks<InSession<AcquireAllOptions>>,
+  'session.lead': campaign satisfies Checks<InSession<LeadOptions>>,
   'lock.proclaim': call,
   'election.proclaim': call,
 }

@@ -84,6 +84,14 @@ export interface Waiter {
   readonly limit?: number | undefined
 }
 
+/** What `onQueued` receives. */
+export interface QueuePosition {
+  /** The sequence number of the request, which its grant will also have. The lowest number is served first. */
+  readonly sequence: number
+  /** The queue position, where 1 is next. It is null for a multi-lock, which waits outside the queues. */
+  readonly position: number | null
+}
+
 /** A waiting multi-lock request, as made by `acquireAll`. */
 export interface MultiLockWaiter extends Waiter {
   /** All locks that the request wants. */
@@ -96,11 +104,9 @@ export interface MultiLockWaiter extends Waiter {
 export interface LockSummary<Metadata = UntypedMetadata> {
   /** The name of the lock. */
   readonly lock: string
-  /** The current holders; empty if the lock is free. */
+  /** All current holders; empty if the lock is free. */
   readonly holders: readonly Holder<Metadata>[]
-  /**
-   * The number of holders that share the lock; absent if it is not shared. `holders` may list only the first of them.
-   */
+  /** The number of holders that share the lock; absent if it is not shared. */
   readonly holderCount?: number | undefined
   /**
    * The number of grants that block the lock although their callers have not received them; absent if there are none.
@@ -119,9 +125,9 @@ export interface LockSummary<Metadata = UntypedMetadata> {
 
 /** The holders and waiters of a lock, at the time of the response. */
 export interface LockInfo<Metadata = UntypedMetadata> extends LockSummary<Metadata> {
-  /** The waiters in queue order. For a long queue, only the first are listed. */
+  /** All waiters in queue order. */
   readonly queue: readonly Waiter[]
-  /** The first of the multi-lock requests that are waiting for this lock; absent if there are none. */
+  /** The multi-lock requests that are waiting for this lock; absent if there are none. */
   readonly waitingForSeveral?: readonly MultiLockWaiter[] | undefined
 }
 

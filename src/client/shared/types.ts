@@ -4,7 +4,7 @@
 // `exactOptionalPropertyTypes`.
 import type { Mode, RunOutcome } from '../../base/enums.ts'
 import type { HoldfastError } from './errors.ts'
-import type { HeldRun, Holder } from './status-types.ts'
+import type { HeldRun, Holder, QueuePosition } from './status-types.ts'
 
 /**
  * What the client does when a lock is lost, either because no renewal succeeded before its deadline or because the
@@ -179,6 +179,11 @@ export interface AcquireOptions extends CallOptions, LockOptions {
    */
   readonly waitMs?: number | undefined
   /**
+   * Called as soon as the request has joined the queue, and not at all if the lock is free. It is called again if a
+   * later poll finds another position, or if the request had to queue again. It costs a waiting call one more request.
+   */
+  readonly onQueued?: ((queued: QueuePosition) => void) | undefined
+  /**
    * How long the lock survives after its last renewal: 1000 to 86,400,000 ms. The client renews it automatically, so
    * this does not limit how long you can hold it. Default: the client's setting.
    */
@@ -188,7 +193,7 @@ export interface AcquireOptions extends CallOptions, LockOptions {
 }
 
 /** The options of `tryAcquire`, which never queues. */
-export interface TryAcquireOptions extends Omit<AcquireOptions, 'waitMs'> {
+export interface TryAcquireOptions extends Omit<AcquireOptions, 'waitMs' | 'onQueued'> {
   /**
    * Makes up to `attempts` attempts, with exponential backoff. Each delay is random between 0 and a bound that doubles
    * from `minMs` (default 100) to `maxMs` (default 5000, or `minMs` if that is larger). Default: one attempt.
@@ -395,6 +400,12 @@ export interface LockSession extends ClientSession {
    */
   withLock<Result>(name: string, work: ClientWork<Result>, options?: InSession<WithLockOptions>): Promise<Result>
   withLock<Result>(name: string, options: InSession<WithLockOptions>, work: ClientWork<Result>): Promise<Result>
+  /**
+   * Like `LockClient.lead`, but the session keeps the leadership alive, and closing the session ends the campaign. If
+   * the session is lost, this call rejects with `session_ended` once the work has returned.
+   */
+  lead(name: string, work: ClientWork<unknown>, options?: InSession<LeadOptions>): Promise<void>
+  lead(name: string, options: InSession<LeadOptions>, work: ClientWork<unknown>): Promise<void>
 }
 
 /** The options of `adopt`. The adopted lock is renewed with `ttlMs` from then on. */

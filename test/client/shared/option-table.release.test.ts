@@ -58,6 +58,7 @@ const samples: Record<OptionName, unknown> = {
   healthyAfterMs: 1,
   value: 'a value',
   onElected: note('onElected'),
+  onQueued: note('onQueued'),
   onError: note('onError'),
   token: 5,
   reason: 'a reason',
@@ -145,6 +146,10 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
   'session.withLock': async (client, options) => (await client.session()).withLock('x', work, options),
   'session.tryAcquire': async (client, options) => (await client.session()).tryAcquire('x', options),
   'session.acquireAll': async (client, options) => (await client.session()).acquireAll(['x', 'y'], options),
+  'session.lead': async (client, options) => {
+    let terms = 0
+    return (await client.session()).lead('x', () => terms++ > 0 || failing(), options)
+  },
   'session.close': async (client, options) => (await client.session()).close(options),
   'lock.release': async (client, options) =>
     (await client.acquire('x', { once: 'a run' })).release({ outcome: 'done', ...options }),

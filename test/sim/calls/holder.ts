@@ -92,12 +92,14 @@ export class Holder {
   }
 
   /** For a wait without a time limit, the client opens a dedicated session. */
-  wait(): Pick<AcquireOptions, 'waitMs' | 'signal'> {
+  wait(): Pick<AcquireOptions, 'waitMs' | 'signal' | 'onQueued'> {
     return this.random.chance(0.15) ? { waitMs: Infinity, signal: this.stopSignal() } : this.limitedWait()
   }
 
-  limitedWait(): Pick<AcquireOptions, 'waitMs'> {
-    return { waitMs: this.random.pick([0, 100, 500, 3000, 8000]) }
+  limitedWait(): Pick<AcquireOptions, 'waitMs' | 'onQueued'> {
+    // A caller that asks for its position polls in another way.
+    const onQueued = this.random.chance(0.25) ? () => {} : undefined
+    return { waitMs: this.random.pick([0, 100, 500, 3000, 8000]), onQueued }
   }
 
   mode(): ShareOptions {

@@ -37,6 +37,12 @@ const sessionCallers: Readonly<Record<SessionMethod, Caller<Pick<LockSession, Se
   },
   withLock: (target, holder) =>
     target.withLock(holder.lock(), { ...holder.options(), ...holder.wait(), ...holder.mode() }, holder.work),
+  lead: (target, holder) =>
+    target.lead(
+      holder.lock(),
+      { owner: holder.options().owner, signal: holder.stopSignal(), onError: holder.onError },
+      holder.work,
+    ),
 }
 
 export const clientCallers: Readonly<Record<ClientMethod, Caller<LockClient>>> = {
@@ -71,12 +77,6 @@ export const clientCallers: Readonly<Record<ClientMethod, Caller<LockClient>>> =
       await election.resign()
     }
   },
-  lead: (client, holder) =>
-    client.lead(
-      holder.lock(),
-      { owner: holder.options().owner, signal: holder.stopSignal(), onError: holder.onError },
-      holder.work,
-    ),
   async schedule(client, holder) {
     const when = (after: Date): Date => new Date((Math.floor(after.getTime() / periodMs) + 1) * periodMs)
     const job = holder.lock()
