@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import { call, lockUrl, tokenIn } from '../../support/processes/http-client.ts'
+import type { HttpCall } from '../../support/processes/http-client.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import type { Fate } from '../matrix.ts'
 import type { Adapter, Channel } from './adapter-process.ts'
@@ -20,7 +21,7 @@ export interface Testbed {
   readonly keys: { readonly allowed: string; readonly denied: string }
 }
 
-export type Row = Pick<Start, 'recipe' | 'mode' | 'limit'>
+export type Row = Pick<Start, 'recipe' | 'mode' | 'limit' | 'session'>
 
 interface CellParts {
   readonly testbed: Testbed
@@ -33,9 +34,16 @@ interface CellParts {
 }
 
 interface LockView {
-  readonly holders: readonly { readonly token: number; readonly heldMs: number; readonly metadata?: unknown }[]
+  readonly holders: readonly HolderView[]
   readonly queueLength: number
-  readonly queue: readonly { readonly waitedMs: number }[]
+  readonly queue: readonly { readonly waitedMs: number; readonly sequence: number }[]
+}
+
+interface HolderView {
+  readonly token: number
+  readonly heldMs: number
+  readonly session: string | null
+  readonly metadata?: unknown
 }
 
 interface RunView {
@@ -83,9 +91,13 @@ export class Cell {
     return this.#tokens.at(-1) ?? 0
   }
 
-  /** Returns a cell for another lock of the same client. */
-  neighbor(name: string): Cell {
-    return new Cell({ ...this.#parts, lock: `${this.#lock}/${name}` })
+  get lock(): string {
+    return this.#lock
+  }
+
+  /** Returns a cell for another lock of the same client and session. */
+  neighbor(name: string, recipe = this.recipe): Cell {
+    return new Cell({ ...this.#parts, row: { ...this.#row, recipe }, lock: `${this.#lock}/${name}` })
   }
 
   /** Returns a cell for another caller of the same lock. In the same adapter, it also has the same client. */
@@ -227,6 +239,11 @@ export class Cell {
     assert.equal((await call(url, { body: { scope: this.#lock }, headers })).status, 200)
     await during()
     await call(`${url}?scope=${encodeURIComponent(this.#lock)}`, { method: 'DELETE', headers })
+  }
+
+  /** Makes any other call. */
+  call(path: string, options: HttpCall) {
+    return call(this.testbed.url + path, { headers: this.#headers(), ...options })
   }
 
   /** Makes a call about the cell's job or group. */

@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { edited } from '../../mutants/mutant.ts'
 import { adapters, pythonSources } from './adapters.ts'
 import { clientMutants } from './client-mutants.ts'
-import { closingCells } from './closing-cells.ts'
 import { runMatrix, startTestbed } from './driver.ts'
 import type { Plan } from './driver.ts'
+import { events as lockEvents } from './events.ts'
 import { faults, outages } from './faults.ts'
 import { testMutant } from './mutant-test.ts'
 import { hasFeature } from './protocol.ts'
@@ -25,13 +25,7 @@ const eachOutage = (plans: readonly Plan[]) =>
   eachFault(plans).filter(({ event }) => event in outages && !isCostly(event))
 const eachOtherFault = (plans: readonly Plan[]) => eachFault(plans).filter(({ event }) => !(event in outages))
 const eachEvent = (plans: readonly Plan[]) =>
-  plans.filter(
-    (plan) =>
-      !isFault(plan) &&
-      !(plan.event in closingCells) &&
-      plan.row.recipe === 'withLock' &&
-      plan.row.mode === 'exclusive',
-  )
+  plans.filter((plan) => plan.event in lockEvents && plan.row.recipe === 'withLock' && plan.row.mode === 'exclusive')
 const cellsOf =
   (...events: readonly string[]) =>
   (plans: readonly Plan[]) =>
@@ -49,6 +43,11 @@ const subjects = [
   { name: 'outages with Python', command: adapters['blocking Python'], select: eachOutage },
   { name: 'other faults with Python', command: adapters['blocking Python'], select: eachOtherFault },
   { name: 'events with blocking Python', command: adapters['blocking Python'], select: eachEvent },
+  {
+    name: 'sessions with blocking Python',
+    command: adapters['blocking Python'],
+    select: cellsOf('session: lost session', 'session: closed session', 'queue position', 'large group'),
+  },
   { name: 'events with asyncio', command: adapters.asyncio, select: eachEvent },
   {
     name: 'workers with blocking Python',

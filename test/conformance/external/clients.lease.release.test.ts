@@ -3,7 +3,7 @@
 import t from 'tap'
 import { adapters, pythonAdapter } from './adapters.ts'
 import { runMatrix, startTestbed } from './driver.ts'
-import { features, recipes, workerRecipes } from './protocol.ts'
+import { features, hasFeature, recipes, workerRecipes } from './protocol.ts'
 
 t.setTimeout(900_000)
 
@@ -14,11 +14,10 @@ t.test('the clients behave alike', async (t) => {
   for (const [name, command] of Object.entries(adapters))
     await t.test(name, async (t) => {
       // The Node.js client plans for itself, and test/client covers its workers.
-      const expected = {
-        recipes,
-        features: [...features, ...(name === 'Node.js' ? [] : [...workerRecipes, 'environment'])],
-      }
-      t.has(await runMatrix(t, testbed, { name, command }), expected, 'no cell is left out')
+      const expected = [...features, ...(name === 'Node.js' ? [] : workerRecipes)]
+      const adapter = await runMatrix(t, testbed, { name, command })
+      const lacking = expected.filter((feature) => !hasFeature(adapter, feature))
+      t.same([adapter.recipes, lacking], [recipes, []], 'no cell is left out')
     })
   await t.test('examples/python', async (t) => {
     await runMatrix(t, testbed, {

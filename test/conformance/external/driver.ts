@@ -18,7 +18,9 @@ import { Link } from './link.ts'
 import { partitionCells } from './partition-cells.ts'
 import { hasFeature, recipes, workerRecipes } from './protocol.ts'
 import type { Feature, Hello, Recipe } from './protocol.ts'
+import { readingCells } from './reading-cells.ts'
 import { scheduleCells } from './schedule-cells.ts'
+import { appliesInSession, sessionCells } from './session-cells.ts'
 
 /** Cells mostly wait for leases. The limit keeps a client that starts a thread per instance from starving itself. */
 const concurrency = 24
@@ -78,7 +80,26 @@ export function plansFor(adapter: Hello): Plan[] {
         return { ...fault, row: { recipe, mode: 'exclusive' }, event, title: event, sharesClient: false }
       }),
     )
-  return [...lockPlansFor(adapter), ...ofWorkers]
+  const ofLocks = lockPlansFor(adapter)
+  const ofSessions = hasFeature(adapter, 'sessions') ? sessionPlans(ofLocks) : []
+  const ofReading = plansOf(readingCells).filter(({ needs = [] }) => needs.every((need) => hasFeature(adapter, need)))
+  return [...ofLocks, ...ofWorkers, ...ofSessions, ...ofReading]
+}
+
+function plansOf(cells: Readonly<Record<string, Fault>>): Plan[] {
+  const row = { recipe: 'withLock', mode: 'exclusive' } as const
+  return Object.entries(cells).map(([event, fault]) => ({ ...fault, row, event, title: event, sharesClient: false }))
+}
+
+/** A lock in a session has the duties of any lock, and further ones. Each cell has a session of its own. */
+function sessionPlans(ofLocks: readonly Plan[]): Plan[] {
+  const inherited = ofLocks.filter(({ row, event }) => appliesInSession(row.recipe, event))
+  return [...inherited, ...plansOf(sessionCells)].map((plan) => ({
+    ...plan,
+    row: { ...plan.row, session: plan.title },
+    event: `session: ${plan.event}`,
+    title: `session: ${plan.title}`,
+  }))
 }
 
 function lockPlansFor(adapter: Hello): Plan[] {
@@ -143,9 +164,9 @@ export async function runMatrix(t: Test, testbed: Testbed, subject: Subject): Pr
   const plans = plansFor(adapter)
   const pending = subject.select?.(plans) ?? plans
   t.ok(pending.length > 0, `the adapter has at least one of the recipes ${recipes.join(', ')}`)
-  for (const recipe of [...recipes, ...workerRecipes])
+  for (const recipe of [...recipes, ...workerRecipes, 'sessions', 'sequence', 'inspect'])
     if (![...adapter.recipes, ...(adapter.features ?? [])].includes(recipe))
-      t.comment(`no cell runs ${recipe}, because the adapter lacks that recipe`)
+      t.comment(`no cell tests ${recipe}, because the adapter lacks it`)
   const work = async (): Promise<void> => {
     for (let plan = pending.shift(); plan !== undefined; plan = pending.shift()) {
       const { title, needs } = plan

@@ -96,7 +96,7 @@ export class Gateway {
 
   /** The latest deadline that the client can have computed, because it sent each call before the gateway got it. */
   get deadline(): number {
-    return Math.max(...this.calls.map((call) => call.receivedAt + Number(call.response?.['validForMs'] ?? -Infinity)))
+    return Math.max(...this.calls.map((call) => call.receivedAt + validityIn(call.response)))
   }
 
   async #serve(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
@@ -208,6 +208,12 @@ export class Gateway {
     const moved = value.replaceAll(this.#node.url, this.members[0] ?? '')
     return this.identity === 'own' ? moved : moved.replaceAll(this.#node.cluster, foreignCluster)
   }
+}
+
+/** A renewal of several sessions has a list of leases, of which a cell has only one. */
+function validityIn(response: Json = {}): number {
+  const lease: Json | undefined = Array.isArray(response['renewed']) ? response['renewed'][0] : response
+  return Number(lease?.['validForMs'] ?? -Infinity)
 }
 
 function mapHeaders({ headers }: IncomingMessage, map: (name: string, value: string) => string): OutgoingHttpHeaders {

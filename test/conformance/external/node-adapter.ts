@@ -2,9 +2,9 @@
 import { AsyncResource } from 'node:async_hooks'
 import { createInterface } from 'node:readline'
 import { isHoldfastError, LockClient } from '../../../src/client/index.ts'
-import type { Lock } from '../../../src/client/index.ts'
+import type { Lock, LockSession, LockSummary, QueuePosition } from '../../../src/client/index.ts'
 import { features, recipes } from './protocol.ts'
-import type { Command, Line, Recipe, Report, Start } from './protocol.ts'
+import type { Command, Line, ListedLock, Report, Start } from './protocol.ts'
 
 const workFailure = new Error('the work failed')
 const codeOf = (error: unknown): string =>
@@ -19,9 +19,22 @@ function clientFor({ endpoint, endpoints, key, keyFile }: Start): LockClient {
   return client
 }
 
+const sessions = new Map<string, Promise<LockSession>>()
+
+function sessionFor(client: LockClient, name: string, ttlMs: number): Promise<LockSession> {
+  const session = sessions.get(name) ?? client.session({ ttlMs })
+  sessions.set(name, session)
+  return session
+}
+
+function listed({ lock, holders }: LockSummary): ListedLock {
+  return { lock, holders: holders.map(({ token, sequence, metadata }) => ({ token, sequence, metadata })) }
+}
+
 class Cell {
   readonly #name: string
   readonly #client: LockClient
+  #session: LockSession | null = null
   #work: { lock: Lock; resolve(): void; closeInside(): void; reject(error: Error): void } | null = null
 
   constructor(name: string, start: Start) {
@@ -45,6 +58,8 @@ class Cell {
         return this.#close(line.timeoutMs)
       case 'closeInside':
         return this.#work?.closeInside()
+      case 'closeSession':
+        return void this.#session?.close().then(() => this.#report({ report: 'closed' }))
     }
   }
 
@@ -52,14 +67,23 @@ class Cell {
     void this.#client.close({ timeoutMs }).then(() => this.#report({ report: 'closed' }))
   }
 
-  async #run({ recipe, lock: name, ttlMs, maxHoldMs, mode, limit, value }: Start): Promise<unknown> {
+  async #run(start: Start): Promise<unknown> {
+    const { recipe, lock: name, ttlMs, maxHoldMs, mode, limit, value, metadata } = start
     const client = this.#client
-    const options = { ttlMs, maxHoldMs }
+    if (start.session !== undefined) this.#session = await sessionFor(client, start.session, ttlMs)
+    const holder: Pick<LockSession, 'acquire' | 'withLock' | 'lead'> = this.#session ?? client
+    const onQueued = (queued: QueuePosition): void => this.#report({ report: 'queued', ...queued })
+    const options = {
+      maxHoldMs,
+      metadata,
+      ...(this.#session === null && { ttlMs }),
+      ...(start.reportQueue === true && { onQueued }),
+    }
     const work = ({ lock }: { lock: Lock }): Promise<void> => this.#hold(lock)
     const onError = (error: unknown): void => this.#report({ report: 'error', code: codeOf(error) })
-    switch (recipe as Recipe) {
+    switch (recipe) {
       case 'acquire': {
-        const lock = await client.acquire(name, options)
+        const lock = await holder.acquire(name, options)
         try {
           return await work({ lock })
         } finally {
@@ -67,16 +91,29 @@ class Cell {
         }
       }
       case 'withLock':
-        return client.withLock(name, { mode, limit, ...options }, work)
+        return holder.withLock(name, { mode, limit, ...options }, work)
       case 'once':
         return client.once(name, 'only', work, options)
       case 'lead':
-        return client.lead(name, work, { value, onError, ...options })
+        return holder.lead(name, work, { value, onError, ...options })
+      case 'inspect': {
+        const lock = await client.inspect(name)
+        const waiters = lock.queue.map(({ sequence }) => sequence)
+        return this.#report({ report: 'listed', locks: [{ ...listed(lock), waiters }] })
+      }
+      case 'list': {
+        const locks: ListedLock[] = []
+        for await (const lock of client.listLocks(name)) locks.push(listed(lock))
+        return this.#report({ report: 'listed', locks })
+      }
+      case 'schedule':
+      case 'partitions':
+        throw new Error(`this adapter lacks the recipe ${recipe}`)
     }
   }
 
   #hold(lock: Lock): Promise<void> {
-    this.#report({ report: 'started', token: lock.token })
+    this.#report({ report: 'started', token: lock.token, sequence: lock.sequence })
     const onAbort = (): void => {
       const { reason } = lock.signal
       const endedBy = isHoldfastError(reason) && reason.code === 'lock_lost' ? (reason.details.endedBy ?? null) : null

@@ -7,8 +7,19 @@ export type Recipe = (typeof recipes)[number]
 export const workerRecipes = ['schedule', 'partitions'] as const
 export type WorkerRecipe = (typeof workerRecipes)[number]
 
+/** The recipes that only read. They come with the feature `inspect`. */
+type ReadingRecipe = 'inspect' | 'list'
+
 /** The parts of the protocol that an adapter has only if it lists them in `features`. */
-export const features = ['endpoints', 'shiftClock', 'keyFile', 'closeInside'] as const
+export const features = [
+  'endpoints',
+  'shiftClock',
+  'keyFile',
+  'closeInside',
+  'sessions',
+  'sequence',
+  'inspect',
+] as const
 /** The parts that an adapter has unless it lists them in `without`. */
 const defaultFeatures = ['modes', 'close', 'limits'] as const
 export type Feature = (typeof features | typeof defaultFeatures)[number] | WorkerRecipe | 'environment'
@@ -37,7 +48,7 @@ interface WorkerOptions {
 }
 
 export interface Start extends WorkerOptions {
-  readonly recipe: Recipe | WorkerRecipe
+  readonly recipe: Recipe | WorkerRecipe | ReadingRecipe
   readonly endpoint: string
   /** All endpoints of the client, starting with `endpoint`. */
   readonly endpoints: readonly string[]
@@ -51,6 +62,11 @@ export interface Start extends WorkerOptions {
   readonly maxHoldMs?: number
   /** The value that `lead` publishes. */
   readonly value?: string
+  /** Cells with the same name here share a session, which the first of them opens with its `ttlMs`. */
+  readonly session?: string
+  /** Whether the call asks for its queue position, and reports `queued`. */
+  readonly reportQueue?: true
+  readonly metadata?: Readonly<Record<string, unknown>>
 }
 
 /** With the feature `environment`: a call on the client that takes all its connection settings from variables. */
@@ -66,7 +82,7 @@ export interface EnvironmentStart extends Omit<Start, 'endpoint' | 'endpoints' |
 
 export type Command =
   | ({ readonly command: 'start' } & Start)
-  | { readonly command: 'check' | 'return' | 'throw' | 'closeInside' }
+  | { readonly command: 'check' | 'return' | 'throw' | 'closeInside' | 'closeSession' }
   | { readonly command: 'close'; readonly timeoutMs?: number }
   | { readonly command: 'shiftClock'; readonly byMs: number }
 
@@ -74,8 +90,17 @@ export type EnvironmentCommand =
   | ({ readonly command: 'start' } & EnvironmentStart)
   | { readonly command: 'return'; readonly token?: number }
 
+export interface ListedLock {
+  readonly lock: string
+  readonly holders: readonly { readonly token: number; readonly sequence: number; readonly metadata: unknown }[]
+  /** Only from `inspect`: the sequence numbers of the queue. */
+  readonly waiters?: readonly number[]
+}
+
 export type Report =
-  | { readonly report: 'started'; readonly token: number }
+  | { readonly report: 'queued'; readonly sequence: number; readonly position: number | null }
+  | { readonly report: 'listed'; readonly locks: readonly ListedLock[] }
+  | { readonly report: 'started'; readonly token: number; readonly sequence?: number }
   | { readonly report: 'stopped'; readonly code: string; readonly endedBy: string | null }
   | { readonly report: 'checked'; readonly held: boolean }
   | { readonly report: 'error'; readonly code: string; readonly message?: string }

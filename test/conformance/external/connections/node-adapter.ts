@@ -7,6 +7,7 @@ const [module = ''] = process.argv.slice(2)
 const { LockClient, isHoldfastError }: typeof Library = await import(module)
 
 let client: Library.LockClient | null = null
+const sessions = new Map<string, Promise<Library.LockSession>>()
 /** Ends each work by its token, and the latest one of each cell by the cell's name. */
 const ends = new Map<number | string, () => void>()
 
@@ -40,12 +41,24 @@ async function run(start: Line<EnvironmentStart>): Promise<void> {
   } else if (recipe === 'partitions') {
     client.partitions(lock, count, work, { ttlMs, onError })
   } else {
-    await client.withLock(lock, { ttlMs, waitMs: timeoutMs === undefined ? 60_000 : 1000 }, work)
+    await withLock(client, start, work)
     write(cell, { report: 'settled', code: null })
   }
 }
 
-console.log(JSON.stringify({ recipes: [], features: ['environment'] }))
+async function withLock(
+  connected: Library.LockClient,
+  { lock, ttlMs, timeoutMs, session: name }: EnvironmentStart,
+  work: Library.Work<void>,
+): Promise<void> {
+  const waitMs = timeoutMs === undefined ? 60_000 : 1000
+  if (name === undefined) return connected.withLock(lock, { ttlMs, waitMs }, work)
+  const session = sessions.get(name) ?? connected.session({ ttlMs })
+  sessions.set(name, session)
+  return (await session).withLock(lock, { waitMs }, work)
+}
+
+console.log(JSON.stringify({ recipes: [], features: ['environment', 'sessions'] }))
 for await (const text of createInterface({ input: process.stdin })) {
   const line: Line<EnvironmentCommand> = JSON.parse(text)
   if (line.command === 'return') ends.get(line.token ?? line.cell)?.()
