@@ -13,6 +13,7 @@ const drill = 'test/drill/scenarios.deadline.release.test.ts'
 const go = 'test/go/guide.release.test.ts'
 const java = 'test/java/guide.release.test.ts'
 const crontab = 'test/docs/jobs.process.test.ts'
+const migrating = 'test/docs/migrating.process.test.ts'
 const recipes = 'test/applications/recipes.release.test.ts'
 
 export const programTests: ByPageAndLanguage = {
@@ -67,6 +68,8 @@ export const programTests: ByPageAndLanguage = {
   'reference/jobs.md': { go },
   'reference/kubernetes.md': { sh: 'test/install/kubernetes/helm-upgrade.release.test.ts' },
   'reference/migrating.md': {
+    js: migrating,
+    sh: migrating,
     java: 'test/java/curator-port.release.test.ts',
     go,
     python: 'clients/python/tests/test_migrating.py',
