@@ -37,7 +37,7 @@ async function listGroups(cluster: Cluster, flags: PartitionFlags): Promise<void
     return { items: page.groups, cursor: page.cursor }
   })
   const hasPauses = groups.some(({ paused }) => paused !== undefined)
-  const rows = groups.map(({ group, workerCount, partitionCount, running = null, notRunning, paused = 0 }) => [
+  const rows = groups.map(({ group, workerCount, partitionCount, running, notRunning, paused = 0 }) => [
     group,
     workerCount,
     partitionCount,

@@ -4,7 +4,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { Machine } from '../machines/machine.ts'
-import { Script } from '../world/script.ts'
+import type { Script } from '../world/script.ts'
 import { isLeader, fixture, work } from './fixture.ts'
 import type { Fixture } from './fixture.ts'
 
