@@ -11,10 +11,17 @@ export const removedPackageNames: readonly string[] = [
   'flag holdfast elect --every VALUE',
   'flag holdfast watch --interval VALUE',
   'flag holdfast elect --interval VALUE',
+  // These were the codes of warnings, which are now errors.
+  'variable HOLDFAST_IGNORED_OPTION',
+  'variable HOLDFAST_LAZY_RESULT',
 ]
 
 /** Exported types. */
 export const removedTypes: readonly string[] = ['Tried', 'Closed', 'Broken', 'SeveralWaiter', 'Ran', 'Watched']
 
 /** Routes, fields, values and metrics. */
-export const removedServedNames: readonly string[] = []
+export const removedServedNames: readonly RegExp[] = [
+  /\.actual(Mode|EndedBy)\b/,
+  // Only a cluster below version 10 rejected these requests with `upgrade_incomplete`.
+  / post \/v1\/(access\/(remove|replicate|revoke)|identities\/\{identity\}(\/keys|\/rotate)?) 409\b/,
+]

@@ -7,8 +7,7 @@ import { current, latestRelease as release } from './builds.ts'
 import { underLoad } from './load.ts'
 import { frequentCheckpoints, MixedCluster } from './mixed-cluster.ts'
 import { storeRecords } from './records.ts'
-import { removedServedNames } from './removed-names.ts'
-import { missingNames, servedNames } from './surface.ts'
+import { lostServedNames, servedNames } from './surface.ts'
 
 t.test(`a cluster of ${release.version}`, async (t) => {
   const flags = { ...frequentCheckpoints, ...stableLeader }
@@ -32,7 +31,7 @@ t.test(`a cluster of ${release.version}`, async (t) => {
   await t.test('keeps its records, routes, fields and metrics', async (t) => {
     await records.check(t, cluster.member(1))
     t.ok(releasedNames.includes('label holdfast_peer_connected peer'))
-    t.same(missingNames(releasedNames, await servedNames(cluster)).toSorted(), removedServedNames.toSorted())
+    t.same(await lostServedNames(cluster, releasedNames), [])
   })
   if (release.clusterVersion === current.clusterVersion) return
   await t.test(

@@ -7,6 +7,7 @@ import { until } from '../support/processes/process-cluster.ts'
 import { fileOf, readJson, startScript } from './builds.ts'
 import type { Build } from './builds.ts'
 import type { MixedCluster } from './mixed-cluster.ts'
+import { removedServedNames } from './removed-names.ts'
 
 /** The names that a build has without running a node. `nodeHelp` is the output of its node's `--help`. */
 export async function packageNames(build: Build, nodeHelp: string): Promise<readonly string[]> {
@@ -29,6 +30,12 @@ export async function servedNames(cluster: MixedCluster): Promise<readonly strin
     return /^holdfast_is_leader(?:\{.*\})? 1$/m.test(text) && text
   })
   return [...apiNames(api.body), ...metricNames(metrics)]
+}
+
+/** Returns the names that the cluster no longer serves, except for those that were removed on purpose. */
+export async function lostServedNames(cluster: MixedCluster, released: readonly string[]): Promise<readonly string[]> {
+  const missing = missingNames(released, await servedNames(cluster))
+  return missing.filter((name) => !removedServedNames.some((pattern) => pattern.test(name)))
 }
 
 export function missingNames(released: readonly string[], now: readonly string[]): readonly string[] {

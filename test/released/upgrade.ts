@@ -11,8 +11,7 @@ import { underLoad } from './load.ts'
 import { frequentCheckpoints, MixedCluster } from './mixed-cluster.ts'
 import type { Member } from './mixed-cluster.ts'
 import { storeRecords, storeTombstones } from './records.ts'
-import { removedServedNames } from './removed-names.ts'
-import { missingNames, servedNames } from './surface.ts'
+import { lostServedNames, servedNames } from './surface.ts'
 
 export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
   const release = releaseOf(version)
@@ -38,7 +37,7 @@ export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
   await t.test('keeps its routes, fields and metrics', async (t) => {
     for (const name of ['field post /v1/locks/{lock}/acquire 200.token', 'label holdfast_peer_connected peer'])
       t.ok(releasedNames.includes(name), name)
-    t.same(missingNames(releasedNames, [...(await servedNames(cluster)), ...removedServedNames]), [])
+    t.same(await lostServedNames(cluster, releasedNames), [])
   })
   const unfinalizedBackup = await backUp(cluster)
 

@@ -10,6 +10,42 @@ export interface Correction {
 
 export const corrections: readonly Correction[] = [
   {
+    scenario: 'locks',
+    reason: "A script could take the holder's token in a rejection for its own.",
+    changes: [
+      'POST /v1/locks/b/acquire {} | output.holders.0.token: 6 -> undefined',
+      'POST /v1/locks/b/acquire {"waitMs":10} | output.holders.0.token: 6 -> undefined',
+      'POST /v1/locks/semaphore/acquire {"mode":"permits","limit":3,"permits":2} | output.holders.0.token: 12 -> undefined',
+      'POST /v1/locks/acquire {"locks":["e","f"]} | output.holders.0.token: 14 -> undefined',
+    ],
+  },
+  {
+    scenario: 'locks',
+    reason: 'Closing a session handed over locks under running work. A revoked session counts until it expires.',
+    changes: [
+      'holdfast close-sessions $session --json | output.closed: 1 -> 0',
+      'holdfast whoami --json | output.used: 4 -> 5',
+      'GET /v1/access | output.used: 4 -> 5',
+    ],
+  },
+  {
+    scenario: 'jobs',
+    reason: "A script could take the run's token in a rejection for its own.",
+    changes: [
+      'POST /v1/locks/backup/acquire {"once":"monday"} | output.run.token: 1 -> undefined',
+      'POST /v1/locks/backup/acquire {"once":"tuesday","maxAttempts":1} | output.run.token: 2 -> undefined',
+    ],
+  },
+  {
+    scenario: 'processes',
+    reason: 'The CLI stopped the unfinished work of a command that had succeeded, and a scheduled run at a shutdown.',
+    changes: [
+      'python # a slow upload is left behind | output.isComplete: false -> true',
+      'python # a compressor is left behind by elect | output.isComplete: false -> true',
+      'python # SIGTERM to a scheduler | output.isComplete: false -> true',
+    ],
+  },
+  {
     scenario: 'python',
     reason: 'A block or a branch ran without the lock that it named.',
     changes: [
