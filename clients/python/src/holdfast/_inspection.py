@@ -23,8 +23,8 @@ class Holder:
     held_for: float
     """The seconds since the grant."""
     revoked: bool
-    sequence: int
-    session: str | None
+    sequence: int = 0
+    session: str | None = None
     """The ID of its session, if it has one."""
 
 
@@ -34,8 +34,8 @@ class Waiter:
     mode: str
     waited_for: float
     """The seconds in the queue."""
-    sequence: int
-    session: str | None
+    sequence: int = 0
+    session: str | None = None
     """The ID of its session, if it has one."""
 
 
