@@ -297,7 +297,8 @@ export class Service implements Backend {
   }
 
   #command(operation: CommandOperation, call: Call, responder: Responder): void {
-    this.reads.requireServedVersion()
+    // A node that is not bootstrapped has no version yet, and rejects the command itself.
+    if (this.node.replica !== null) this.reads.requireServedVersion()
     const command = operation.command(call)
     new CommandCall(operation, call, call.auth.attachActor(command), responder).begin()
   }
