@@ -54,7 +54,7 @@ t.test('a detached attempt of a request without a session gets outcome_unknown',
   t.equal(detached.headers['holdfast-index'], '42')
 })
 
-t.test('a detached attempt of a request in a session gets its queue position', async (t) => {
+t.test('a request in a session gets its queue position when its poll ends', async (t) => {
   const place = { sequence: asSequence(5), position: 2, queueLength: 3 }
   answer = outcome({
     kind: 'stillWaiting',
@@ -63,7 +63,7 @@ t.test('a detached attempt of a request in a session gets its queue position', a
     requestId: asRequestId('x'),
     ...place,
   })
-  const { status, body } = await acquire(app, 'a', { session: 's-1', requestId: 'x', waitMs: 1000 })
+  const { status, body } = await acquire(app, 'a', { session: 's-1', requestId: 'x', waitMs: 1000, pollMs: 0 })
   t.equal(status, 202)
   t.same(body, { lock: 'a', session: 's-1', requestId: 'x', ...place })
 })
@@ -85,7 +85,7 @@ const refusals: readonly (readonly [ErrorCode, RejectionDetails, Readonly<Record
   [
     'lock_held',
     { code: 'lock_held', requestId: id, holders: [holder], queueLength: 3 },
-    { requestId, holders: [{ ...holder, metadata: { a: 1 } }], queueLength: 3 },
+    { requestId, holders: [{ ...holder, token: undefined, metadata: { a: 1 } }], queueLength: 3 },
   ],
   [
     'wait_timeout',
@@ -95,7 +95,7 @@ const refusals: readonly (readonly [ErrorCode, RejectionDetails, Readonly<Record
   [
     'already_released',
     { code: 'already_released', requestId: id, token: asToken(8), endedBy: 'unclaimed' },
-    { token: 8, endedBy: 'unclaimed' },
+    { token: undefined, endedBy: 'unclaimed' },
   ],
   ['request_cancelled', { code: 'request_cancelled', requestId: id }, { requestId }],
   ['request_mismatch', { code: 'request_mismatch', requestId: id, field: 'lock' }, { requestId, field: 'lock' }],

@@ -57,7 +57,9 @@ async function upgradeUnfinalized(t: Test): Promise<{ cluster: MixedCluster; tok
 
 t.test('a disk is replaced with either release in the middle of an upgrade from 1.3.0', async (t) => {
   const cluster = await MixedCluster.start(t, previous, options)
-  const [upgraded, waiting, replaced] = [cluster.member(0), cluster.member(1), cluster.member(2)]
+  const upgraded = cluster.member(0)
+  const waiting = cluster.member(1)
+  const replaced = cluster.member(2)
   const token = await hold(upgraded)
   await upgraded.switchTo(current)
   for (const [build, leader] of [
@@ -79,7 +81,8 @@ t.test('a disk is replaced with either release in the middle of an upgrade from 
 
 t.test('a node beside members of 1.0.0 names their release and the remedy, and can be rolled back', async (t) => {
   const cluster = await MixedCluster.start(t, tooOld, options)
-  const [first, second] = [cluster.member(0), cluster.member(1)]
+  const first = cluster.member(0)
+  const second = cluster.member(1)
   await cluster.transferTo(second)
   const token = await hold(second)
   await first.stop()
@@ -97,7 +100,9 @@ t.test('a node beside members of 1.0.0 names their release and the remedy, and c
 
 t.test('a quorum with this release leaves a member of 1.0.0 behind, which returns once it is upgraded', async (t) => {
   const cluster = await MixedCluster.start(t, tooOld, options)
-  const [first, second, last] = [cluster.member(0), cluster.member(1), cluster.member(2)]
+  const first = cluster.member(0)
+  const second = cluster.member(1)
+  const last = cluster.member(2)
   const token = await hold(first)
   for (const member of [first, second]) await member.node.kill()
   for (const member of [first, second]) member.start(current)
@@ -114,7 +119,8 @@ t.test('a quorum with this release leaves a member of 1.0.0 behind, which return
 
 t.test('a node of an unfinalized cluster serves after finalize-upgrade, and can return to 1.3.0', async (t) => {
   const { cluster, token } = await upgradeUnfinalized(t)
-  const [first, second] = [cluster.member(0), cluster.member(1)]
+  const first = cluster.member(0)
+  const second = cluster.member(1)
   const rejection = await first.post('/v1/locks/other/acquire')
   t.match(rejection, { status: 503, body: { code: 'no_leader', detail: /finalize-upgrade/ } })
   await checkHeld(t, second, token)

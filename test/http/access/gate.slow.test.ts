@@ -153,7 +153,7 @@ t.test('a revoked key cannot wait, renew or acquire, but keeps its locks and may
   await lead.lock('acquire', 'team/y', { session, waitMs: 600_000, pollMs: 0 })
   const waiting = lead.lock('acquire', 'team/y', { waitMs: 60_000 })
   const lines = await LineClient.to(t, app, keys.lead)
-  lines.send(acquireLine(1, 'team/y', { session, waitMs: 600_000 }))
+  lines.send(acquireLine(1, 'team/y', { session, waitMs: 60_000 }))
   await untilWaiting(3)
   const next = using(addKey('lead'))
   revoke('lead')
