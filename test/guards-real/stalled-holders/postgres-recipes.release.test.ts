@@ -40,8 +40,7 @@ await admin.query(`
     RETURN NULL;
   END $$;
   CREATE TRIGGER store_charge AFTER INSERT ON charges FOR EACH ROW EXECUTE FUNCTION store_charge();
-  SELECT holdfast_require_guard('invoices', 'counter-*'), holdfast_require_guard('charges', 'counter-*');
-  SELECT holdfast_guard_table('counters')`)
+  SELECT holdfast_require_guard('invoices', 'counter-*'), holdfast_require_guard('charges', 'counter-*')`)
 
 function program(name: string, command: readonly string[], cwd = root): Adapter {
   return {
@@ -141,18 +140,16 @@ await t.test('the recipes for Node.js and psql lose no update and block no succe
 
 await t.test('the recipes for Python lose no update and block no successor', async (t) => {
   await judgeRecipes(t, ['SQLAlchemy', 'Django', 'asyncio'].map(python))
-  await judgeGuards(t, [orm('committed read'), orm('forced column')])
+  await judgeGuards(t, [orm('committed read')])
 })
 
 await t.test('the recipes for Go and Java lose no update and block no successor', async (t) =>
   judgeRecipes(t, [await go(), ...(await java())]),
 )
 
-for (const pattern of ['uncommitted read', 'assigned column']) {
-  await t.test(`with SQLAlchemy's ORM, an ${pattern} loses an update`, async (t) => {
-    t.match(await findViolation(t, orm(pattern)), /^acknowledged \d+, stored \d+/)
-  })
-}
+await t.test("with SQLAlchemy's ORM, an uncommitted read loses an update", async (t) => {
+  t.match(await findViolation(t, orm('uncommitted read')), /^acknowledged \d+, stored \d+/)
+})
 
 await t.test('a transaction without an idle timeout blocks its successor', async (t) => {
   const unbounded: Adapter = {
@@ -175,4 +172,10 @@ await t.test('a transaction without an idle timeout blocks its successor', async
     },
   }
   t.match(await findViolation(t, unbounded), /^a holder was still blocked/)
+})
+
+await t.test("with a token in each row, SQLAlchemy's ORM loses no update, and must write the column", async (t) => {
+  await admin.query("SELECT holdfast_guard_table('counters')")
+  await judgeGuards(t, [orm('forced column')])
+  await t.rejects(findViolation(t, orm('assigned column')), /must set fencing_token/)
 })

@@ -10,7 +10,6 @@ import { findViolation, judgeGuards } from './suite.ts'
 t.setTimeout(300_000)
 
 const { admin, store, openRelay } = await startPostgresCounters(t)
-await admin.query("SELECT holdfast_guard_table('counters')")
 
 /** This outlasts a stall of the machine, which must not end a healthy transaction. */
 const idleMs = 4000
@@ -59,18 +58,6 @@ async function runPrinted(pool: pg.Pool, { resource, token, amount }: Increment,
 
 const printed = printedCode({ page: 'docs/guides/fencing.md', heading: 'Plain SQL', language: 'sql' })
 
-/** A writer of a table with a token in each row. */
-function rowWriter(name: string, { claims, omitsToken }: { claims: boolean; omitsToken: boolean }): Adapter {
-  return adapter(name, async (pool, { resource, token, amount }) => {
-    const claim = 'UPDATE counters SET fencing_token = $2 WHERE name = $1 RETURNING *'
-    const { rows } = await (claims ? pool.query(claim, [resource, token]) : pool.query(select, [resource]))
-    const value = rows[0].value + amount
-    if (omitsToken) await pool.query(update, [resource, value])
-    else
-      await pool.query('UPDATE counters SET value = $2, fencing_token = $3 WHERE name = $1', [resource, value, token])
-  })
-}
-
 await t.test('the patterns of the manual lose no update and block no successor', (t) =>
   judgeGuards(t, [
     adapter('guardedTransaction', (pool, { resource, token, amount }) =>
@@ -80,7 +67,6 @@ await t.test('the patterns of the manual lose no update and block no successor',
       }),
     ),
     adapter('the printed SQL', (pool, increment) => runPrinted(pool, increment, printed)),
-    rowWriter('a token in each row', { claims: true, omitsToken: false }),
   ]),
 )
 
@@ -91,11 +77,36 @@ const unsafePatterns = [
   adapter('a guard only for the write', (pool, increment) =>
     runPrinted(pool, increment, printed.replace(/SELECT holdfast_guard.*/, '')),
   ),
-  rowWriter('a token in each row, with an ORM that omits the unchanged column', { claims: true, omitsToken: true }),
-  rowWriter('a token in each row, with a plain SELECT', { claims: false, omitsToken: false }),
 ]
 for (const pattern of unsafePatterns) {
   await t.test(`${pattern.name} loses an update`, async (t) => {
     t.match(await findViolation(t, pattern), /^acknowledged \d+, stored \d+/)
   })
 }
+
+await admin.query("SELECT holdfast_guard_table('counters')")
+
+const claim = 'UPDATE counters SET fencing_token = $2 WHERE name = $1 RETURNING *'
+
+/** A writer of a table with a token in each row. */
+function rowWriter(name: string, { claims }: { claims: boolean }): Adapter {
+  return adapter(name, async (pool, { resource, token, amount }) => {
+    const { rows } = await (claims ? pool.query(claim, [resource, token]) : pool.query(select, [resource]))
+    const value = rows[0].value + amount
+    await pool.query('UPDATE counters SET value = $2, fencing_token = $3 WHERE name = $1', [resource, value, token])
+  })
+}
+
+await t.test('a token in each row loses no update and blocks no successor', (t) =>
+  judgeGuards(t, [rowWriter('a token in each row', { claims: true })]),
+)
+
+await t.test('a token in each row, with a plain SELECT, loses an update', async (t) => {
+  t.match(await findViolation(t, rowWriter('a plain SELECT', { claims: false })), /^acknowledged \d+, stored \d+/)
+})
+
+await t.test('a token in each row rejects the write of an ORM that omits the unchanged column', async (t) => {
+  await store.createCounter?.('omitted')
+  await admin.query(claim, ['omitted', 2])
+  await t.rejects(admin.query(update, ['omitted', 1]), { code: 'LK400' })
+})
