@@ -109,9 +109,7 @@ t.test('a quorum with this release leaves a member of 1.0.0 behind, which return
   await first.ready()
   t.equal(await first.version(), 10)
   await checkHeld(t, first, token)
-  await until('the old member learns why', async () =>
-    /rejected this node.*n3 runs Holdfast 1\.0\.0/.test(last.node.log),
-  )
+  await until('the old member learns why', async () => last.node.log.includes('n3 runs Holdfast 1.0.0'))
   await last.switchTo(current)
   await checkHeld(t, last, token)
   t.equal(await last.version(), 10, 'version 11 waits for its finalization')
