@@ -126,6 +126,11 @@ def test_a_call_that_holds_the_gil_beyond_the_lease_fails_the_next_check(client,
     assert loss.value.ended_by is None
 
 
+def test_a_block_that_outlasts_its_lease_fails_although_it_never_checks(client, clock, name):
+    with holding_the_gil(), pytest.raises(holdfast.LockLost), client.lock(name):
+        clock.advance(600)
+
+
 @pytest.mark.parametrize("method", ["lock_all", "once", "lead", "schedule", "partitions"])
 def test_the_event_of_every_form_of_work_reads_the_clock(client, clock, name, method):
     readings = queue.SimpleQueue()

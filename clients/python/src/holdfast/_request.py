@@ -254,6 +254,8 @@ class Request(Activity):
             if self.caller_state is CallerState.WAITING:
                 self._leave(CallerState.GAVE_UP)
             elif self.caller_state is CallerState.WORKING:
+                # After a pause, the work can end before any other thread has read the clock.
+                self.detect_loss()
                 if self.is_run:
                     self._record_outcome(error)
                 self._leave(CallerState.FINISHED)

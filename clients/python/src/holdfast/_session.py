@@ -262,8 +262,6 @@ class MemberRequest(Request):
 
     def finish(self, error: BaseException | None) -> None:
         if not self.is_inherited():
-            # No thread has watched the deadline during the work.
-            self.detect_loss()
             super().finish(error)
             self.resume_if_left()
 
