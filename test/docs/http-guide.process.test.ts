@@ -150,7 +150,7 @@ for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const)
     script.endStep()
     const { code, out } = await script.ended
     t.equal(code, 1)
-    t.match(out, /^started\n\{"valid":true,.*\}$/)
+    t.match(out, /^started\n\{"lock":"report","valid":true,.*\}$/)
     t.match(await inspect(), unused)
   })
 
@@ -200,14 +200,14 @@ t.test('the program starts again with a new ID if the grant of its request has a
   t.match(await startScript(t, `set -x\n${printed}`).ended, { code: 0, out: bothSteps, err: /status=409/ })
 })
 
-t.test('the program leaves the same token of another cluster alone', async (t) => {
+t.test('the program skips a node of another cluster, and leaves its lock alone', async (t) => {
   const own = await startCluster(t)
   const other = await startCluster(t)
   const { token } = await other.client.acquire('report')
   const first = await startProxy(t, own.endpoints[0])
   const script = startScript(t, programWith([first.url, ...other.endpoints, ...own.endpoints], [openStep]))
   await script.stepStarted()
-  t.match(await own.inspect(), { holders: [{ token }] })
+  t.match(await own.inspect(), { holders: [{ token: Number }] })
   await first.close()
   script.endStep()
   t.match(await script.ended, { code: 0, err: onlyCurlErrors })
