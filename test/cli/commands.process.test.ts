@@ -92,7 +92,7 @@ t.test('ls, show and sessions print locks, holders, waiters and sessions', async
   const token = tokenIn(await callCluster(lockUrl(url, 'list/b', 'acquire'), { body }))
   tokenIn(await callCluster(lockUrl(url, 'list/a', 'acquire'), { body: { owner: 'o\u001b[1m', ttlMs: 600_000 } }))
   const waiting = new AbortController()
-  const wait = { body: { session, waitMs: 600_000, owner: 'second' }, timeoutMs: 600_000, signal: waiting.signal }
+  const wait = { body: { session, waitMs: 240_000, owner: 'second' }, timeoutMs: 600_000, signal: waiting.signal }
   callCluster(lockUrl(url, 'list/b', 'acquire'), wait).catch(() => {})
   await until('it waits', async () => (await waitersOf(url, 'list/b')) === 1)
 
