@@ -2,6 +2,7 @@
 // not keep that lock (S8), whichever release the library is from.
 import { once } from 'node:events'
 import { createServer, request } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -17,7 +18,7 @@ const inspect = async (lock: string) => Object((await call(`${url}/v1/locks/${lo
 /** A gateway without multiplexed connections. It shortens each long poll to `pollMs`, so that the test chooses its end. */
 async function startGateway(t: Test, pollMs: number) {
   const state = { losesCancellations: true, lostCancellations: 0, positionsSent: 0, rejectsPolls: false }
-  const server = createServer(async (incoming, outgoing) => {
+  const forward = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
     const { method, url: path = '' } = incoming
     const text = (await incoming.toArray()).join('').replace(/"pollMs":\d+/, `"pollMs":${pollMs}`)
     if (method === 'DELETE' && path.includes('/requests/') && state.losesCancellations) {
@@ -35,7 +36,8 @@ async function startGateway(t: Test, pollMs: number) {
     })
     forwarded.on('error', () => outgoing.destroy()).end(text)
     outgoing.on('close', () => forwarded.destroy())
-  })
+  }
+  const server = createServer((incoming, outgoing) => void forward(incoming, outgoing))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => server.close().closeAllConnections())
   return Object.assign(state, { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` })
