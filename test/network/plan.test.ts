@@ -34,7 +34,7 @@ t.test('every phase outlasts the TTL', async (t) => {
 })
 
 t.test(
-  'the seed of the release tier draws every fault, both TTLs and every kind of call for each client',
+  'the seed of the release tier draws every fault, both TTLs, sessions and every kind of call for each client',
   async (t) => {
     for (const name of clientNames) {
       const histories = drawPlan(1).histories.filter(({ client }) => client === name)
@@ -46,6 +46,7 @@ t.test(
         name,
       )
       t.same(new Set(histories.map(({ ttlMs }) => ttlMs)), new Set([10_000, 30_000]), name)
+      t.equal(histories.filter(({ usesSession }) => usesSession).length, name === 'cli' ? 0 : 3, name)
     }
   },
 )

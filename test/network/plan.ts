@@ -64,6 +64,8 @@ export interface History {
   readonly name: string
   readonly client: ClientName
   readonly ttlMs: number
+  /** Whether all locks of the process are in one session. */
+  readonly usesSession: boolean
   readonly phases: readonly Phase[]
 }
 
@@ -90,7 +92,8 @@ export function drawPlan(seed: number): Plan {
       const startMs = (index * clientNames.length + clientIndex) * staggerMs
       // Each call of the CLI is a process, which cannot leak anything for long.
       const hasChurn = client !== 'cli' && index === 0
-      return drawHistory(random.fork(name), { name, client, startMs, hasChurn, outages })
+      const usesSession = client !== 'cli' && index % 2 === 1
+      return { ...drawHistory(random.fork(name), { name, client, startMs, hasChurn, outages }), usesSession }
     }),
   )
   return { outages, histories }
@@ -120,7 +123,10 @@ interface Setting {
   readonly outages: readonly Outage[]
 }
 
-function drawHistory(random: Random, { name, client, startMs, hasChurn, outages }: Setting): History {
+function drawHistory(
+  random: Random,
+  { name, client, startMs, hasChurn, outages }: Setting,
+): Omit<History, 'usesSession'> {
   const ttlMs = hasChurn ? 10_000 : random.pick([10_000, 10_000, 30_000])
   // After its churn, a history must outlast the time for which a client may keep closed connections.
   const phaseCount = (ttlMs === 10_000 ? 7 : 3) + (hasChurn ? 1 : 0)

@@ -215,7 +215,8 @@ export class Player {
     const { ttlMs } = history
     // With the shorter TTL, the default grace period leaves the CLI too little time to get past two silent nodes.
     const grace = history.client === 'cli' && ttlMs === 10_000 ? { graceMs: 1000 } : {}
-    channel.send({ command: 'start', environment: true, recipe: 'withLock', mode: 'exclusive', lock, ttlMs, ...grace })
+    const options = { lock, ttlMs, ...grace, ...(history.usesSession && { session: history.name }) }
+    channel.send({ command: 'start', environment: true, recipe: 'withLock', mode: 'exclusive', ...options })
     this.#openCallsMax = Math.max(this.#openCallsMax, ++this.#openCalls)
     return call
   }
@@ -234,10 +235,10 @@ export class Player {
     this.#stage.tally.add('verified releases')
   }
 
-  /** The last quarter of the TTL covers the safety margin of every client. */
+  /** The last quarter of the TTL covers the safety margin of every client. A session is renewed during a release. */
   #canHaveExpired({ startedAtMs }: Call): boolean {
     const { history, timeline } = this.#stage
-    return timeline.nowMs - startedAtMs > 0.75 * history.ttlMs
+    return !history.usesSession && timeline.nowMs - startedAtMs > 0.75 * history.ttlMs
   }
 
   #receive(call: Call, report: Report): void {

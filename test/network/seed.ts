@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import type { Test } from 'tap'
 import { startAdapter } from '../conformance/external/adapter-process.ts'
+import { hasFeature } from '../conformance/external/protocol.ts'
 import { root } from '../support/compiled.ts'
 import type { Command } from './clients.ts'
 import { Cluster } from './cluster.ts'
@@ -43,7 +44,9 @@ export async function playSeed(t: Test, seed: number, subjects: ReadonlyMap<Clie
     if (subject === undefined) continue
     const network = await Network.open(t, cluster)
     const adapter = await startAdapter(t, network.enter(subject.command), cluster.clientVariables)
-    prepared.push({ history, network, adapter, rival, tally: subject.tally })
+    // The client of an older checkout may have no sessions.
+    const usesSession = history.usesSession && hasFeature(adapter, 'sessions')
+    prepared.push({ history: { ...history, usesSession }, network, adapter, rival, tally: subject.tally })
   }
 
   const startedAt = performance.now()
@@ -76,9 +79,10 @@ async function playOutages(
 
 async function playHistory(t: Test, stage: Stage, clusterTimeline: Timeline): Promise<Failure | null> {
   const { history, adapter, timeline, tally } = stage
-  const title = `${history.name}, with a TTL of ${history.ttlMs / 1000} s`
+  const title = `${history.name}, with ${history.usesSession ? 'a session and ' : ''}a TTL of ${history.ttlMs / 1000} s`
   const violation = await new Player(stage).play()
   tally.add('histories')
+  if (history.usesSession) tally.add('histories with a session')
   if (violation === null) {
     t.pass(title)
     return null

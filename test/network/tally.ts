@@ -4,6 +4,7 @@ import type { ClientName } from './plan.ts'
 
 const counts = [
   'histories',
+  'histories with a session',
   'failed histories',
   'bursts',
   'calls in bursts',
