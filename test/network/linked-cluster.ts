@@ -29,9 +29,9 @@ export class LinkedCluster {
   }
 
   /** The fields of `start` that connect an adapter. The nodes need no key. */
-  get connection(): Pick<Start, 'endpoint' | 'endpoints' | 'key'> {
+  get connection(): Pick<Start, 'endpoint' | 'endpoints'> {
     const endpoints = [...this.#links.values()].map(({ url }) => url)
-    return { endpoint: endpoints[0] ?? '', endpoints, key: '' }
+    return { endpoint: endpoints[0] ?? '', endpoints }
   }
 
   /** The renewals that the clients have sent to any node. */

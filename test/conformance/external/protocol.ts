@@ -52,7 +52,8 @@ export interface Start extends WorkerOptions {
   readonly endpoint: string
   /** All endpoints of the client, starting with `endpoint`. */
   readonly endpoints: readonly string[]
-  readonly key: string
+  /** Absent for a cluster without access control. */
+  readonly key?: string
   /** A file that the client uses instead of `key`. */
   readonly keyFile?: string
   readonly lock: string

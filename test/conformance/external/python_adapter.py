@@ -46,7 +46,7 @@ def in_thread(function, *args):
 def client_options(start):
     if "environment" in start:
         return {"timeout": start["timeoutMs"] / 1000} if "timeoutMs" in start else {}
-    return {"key_file": start["keyFile"]} if "keyFile" in start else {"key": start["key"]}
+    return {"key_file": start["keyFile"]} if "keyFile" in start else {"key": start.get("key")}
 
 
 def shift_clock(seconds):

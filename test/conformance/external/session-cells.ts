@@ -73,7 +73,10 @@ export const sessionCells = {
       await waiter.expectSettled('session_ended')
       for (const holder of holders) holder.channel.send({ command: 'return' })
       await holders[0].expectSettled('lock_lost')
-      await holders[2].expectSettled('session_ended', 'lock_lost')
+      // A campaign may also pass the error that ends it to its error handler.
+      let end = await holders[2].channel.next()
+      if (end.report === 'error') end = await holders[2].channel.next()
+      assert(end.report === 'settled' && /^(session_ended|lock_lost)$/.test(`${end.code}`), JSON.stringify(end))
 
       const later = cell.neighbor('later')
       later.start()
