@@ -24,7 +24,7 @@ t.test('every page shows an empty state for an empty cluster', async (t) => {
     partitions: 'There are no partition groups.',
     'group?name=none': 'This group has no workers.',
     sessions: 'No sessions are open.',
-    'session?id=s-999': 'This session does not exist.',
+    'session?id=s-9000000000000000': 'This session does not exist.',
   })) {
     await page.goto(`${url}/#/${place}`)
     await t.resolves(page.getByText(text).waitFor(), text)

@@ -84,8 +84,6 @@ for (const pattern of unsafePatterns) {
   })
 }
 
-await admin.query("SELECT holdfast_guard_table('counters')")
-
 const claim = 'UPDATE counters SET fencing_token = $2 WHERE name = $1 RETURNING *'
 
 /** A writer of a table with a token in each row. */
@@ -97,16 +95,20 @@ function rowWriter(name: string, { claims }: { claims: boolean }): Adapter {
   })
 }
 
-await t.test('a token in each row loses no update and blocks no successor', (t) =>
-  judgeGuards(t, [rowWriter('a token in each row', { claims: true })]),
-)
+await t.test('with a token in each row', async (t) => {
+  await admin.query("SELECT holdfast_guard_table('counters')")
 
-await t.test('a token in each row, with a plain SELECT, loses an update', async (t) => {
-  t.match(await findViolation(t, rowWriter('a plain SELECT', { claims: false })), /^acknowledged \d+, stored \d+/)
-})
+  await t.test('a claim loses no update and blocks no successor', (t) =>
+    judgeGuards(t, [rowWriter('a token in each row', { claims: true })]),
+  )
 
-await t.test('a token in each row rejects the write of an ORM that omits the unchanged column', async (t) => {
-  await store.createCounter?.('omitted')
-  await admin.query(claim, ['omitted', 2])
-  await t.rejects(admin.query(update, ['omitted', 1]), { code: 'LK400' })
+  await t.test('a plain SELECT loses an update', async (t) => {
+    t.match(await findViolation(t, rowWriter('a plain SELECT', { claims: false })), /^acknowledged \d+, stored \d+/)
+  })
+
+  await t.test('the write of an ORM that omits the unchanged column is rejected', async (t) => {
+    await store.createCounter?.('omitted')
+    await admin.query(claim, ['omitted', 2])
+    await t.rejects(admin.query(update, ['omitted', 1]), { code: 'LK400' })
+  })
 })
