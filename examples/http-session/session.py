@@ -259,8 +259,9 @@ def work(session: Session, *, steps: int) -> None:
 
 
 def main() -> None:
-    # SIGTERM then unwinds the work, and the session is closed afterwards.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    # A signal then unwinds the work, and the session is closed afterwards.
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, lambda *_: sys.exit(1))
     cluster = Cluster(os.environ["HOLDFAST_ENDPOINTS"].split(","), os.environ.get("HOLDFAST_KEY"))
     session = Session(cluster, ttl=30, owner=f"{socket.gethostname()}:{os.getpid()}")
     try:
