@@ -24,7 +24,7 @@ t.test('a worker gives a partition up only because of an assignment that include
   }
   const grant = (lock: string, session: string, token: number) => {
     const facts = { owner: null, mode: 'exclusive', sequence: token, heldMs: 0, expiresInMs: 1 }
-    const holder = { session, token, metadata: { digest: groupOf('g', 2).digest }, ...facts }
+    const holder = { session, token, metadata: { digest: groupOf('g', 2).digest, status: 'active' }, ...facts }
     return send({ type: 'granted', lock, queueLength: 0, holder })
   }
   const started: { token: number; signal: AbortSignal }[] = []

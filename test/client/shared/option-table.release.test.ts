@@ -164,7 +164,7 @@ const holder = { token: 1, session: null, owner: null, mode: 'exclusive', sequen
 
 /** The event stream of a partition group whose only member is the client. */
 function groupOfOneWorker(): ByteStream {
-  const member = { ...holder, session: 's', metadata: { digest: groupOf('x', 2).digest } }
+  const member = { ...holder, session: 's', metadata: { digest: groupOf('x', 2).digest, status: 'active' } }
   const events = [{ type: 'held', lock: 'x/workers/s', queueLength: 0, holder: member }, { type: 'synced' }]
   const chunks = events.map((event) => Buffer.from(`data: ${JSON.stringify(event)}\n\n`))
   return new ByteStream({ read: async () => chunks.shift() ?? new Promise(() => {}), close: () => {} })
