@@ -103,11 +103,11 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
   acquireAll: (client, options) => client.acquireAll(['x', 'y'], options),
   withLocks: (client, options) => client.withLocks(['x', 'y'], work, options),
   once: (client, options) => client.once('x', 'a run', work, options),
-  schedule: (client, options) => {
+  schedule: (client, options, environment) => {
     const shutdown = new AbortController()
     const stopDuringRun = ({ signal }: { signal: AbortSignal }): Promise<void> => {
       shutdown.abort()
-      signal.addEventListener('abort', note('interrupted'))
+      signal.addEventListener('abort', () => trace.push('interrupted', environment.nowMs))
       return new Promise(() => {})
     }
     client.schedule('x', when, failing, options)
@@ -141,7 +141,11 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
   retireSchedule: (client, options) => client.retireSchedule('x', options),
   observe: (client, options) => client.observe('x', options).next(),
   watch: (client, options) => client.watch('x', options).next(),
-  close: (client, options) => client.acquire('x').then(() => client.close(options)),
+  close: async (client, options, environment) => {
+    await client.acquire('x')
+    await client.close(options)
+    trace.push('closed', environment.nowMs)
+  },
   'session.acquire': async (client, options) => (await client.session()).acquire('x', options),
   'session.withLock': async (client, options) => (await client.session()).withLock('x', work, options),
   'session.tryAcquire': async (client, options) => (await client.session()).tryAcquire('x', options),
@@ -188,6 +192,7 @@ function respond(request: SentRequest, isBusy: boolean): ScriptedResult {
   if (method === 'DELETE') return { status: 204 }
   if (path.endsWith('/renew')) return { status: 200, body: grant }
   if (path.endsWith('/x/release')) return { status: 200, body: { ...grant, released: true } }
+  if (path === '/v1/locks/release') return { status: 200, body: { released: [], stale: [] } }
   if (path.includes('prefix=x%2F')) return { status: 200, body: groupOfOneWorker() }
   if (!path.endsWith('/check')) return problem(403, 'forbidden')
   return { status: 200, body: { ...grant, valid: true, holders: [{ ...holder, metadata: null }] } }

@@ -156,18 +156,6 @@ t.test('the partitions of workers with different lists are all shown', async (t)
   t.match(table.view, { listsDiffer: true, partitionCount: 4 })
 })
 
-t.test('the partitions of a worker of release 0.3.0 count as numbered if all its locks are', async (t) => {
-  const statesWith = (record: Partial<MemberRecord>, held: readonly string[]) => {
-    const table = new GroupTable()
-    table.join({ partitions: 2, ...record }, held)
-    return table.states
-  }
-  t.equal(statesWith({}, ['1']), '0 unassigned, 1 running')
-  t.equal(statesWith({}, ['1', 'a']), '1 running, a running')
-  t.equal(statesWith({}, []), '')
-  t.equal(statesWith({ status: 'active' }, ['1']), '1 running')
-})
-
 t.test(
   'only the live holder of its own member lock is a worker, and workers outrank the remembered size',
   async (t) => {

@@ -97,7 +97,7 @@ const n3 = asNodeId('n3')
 function statusesWith(changes: Readonly<Record<string, Partial<DetailedStatus> | null>> = {}): Statuses {
   const ids = [n1, n2, n3]
   const statusOf = (id: string) =>
-    ({ isReady: true, linked: ids.filter((other) => other !== id), ...changes[id] }) as DetailedStatus
+    ({ isReady: true, linked: ids.filter((other) => other !== id), slowLinks: [], ...changes[id] }) as DetailedStatus
   return new Map(ids.filter((id) => changes[id] !== null).map((id) => [id, statusOf(id)]))
 }
 
