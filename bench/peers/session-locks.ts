@@ -18,6 +18,12 @@ const libraries: readonly Library[] = [
   { language: 'Python', system: 'Holdfast', id: 'asyncio-session', label: '`AsyncClient` with a session' },
   { language: 'Python', system: 'Holdfast', id: 'asyncio', label: '`AsyncClient` without a session' },
   { language: 'Python', system: 'ZooKeeper', id: 'kazoo', label: '`kazoo`' },
+  { language: 'Go', system: 'Holdfast', id: 'holdfast-session', label: '`Client` with a session' },
+  { language: 'Go', system: 'Holdfast', id: 'holdfast', label: '`Client` without a session' },
+  { language: 'Go', system: 'etcd', id: 'etcd', label: '`clientv3`' },
+  { language: 'Java', system: 'Holdfast', id: 'holdfast-session', label: '`HoldfastClient` with a session' },
+  { language: 'Java', system: 'Holdfast', id: 'holdfast', label: '`HoldfastClient` without a session' },
+  { language: 'Java', system: 'ZooKeeper', id: 'curator', label: 'Curator' },
 ]
 
 const fewLocks = 10

@@ -19,21 +19,23 @@ import (
 	"holdfast.invalid/holdfast"
 )
 
-// A caller acquires and releases a lock.
-type caller func(ctx context.Context, lock string) error
+// A caller acquires a lock. The TTL applies only to a lock without a session.
+type caller func(ctx context.Context, lock string, ttl time.Duration) (release func() error, err error)
 
 type load struct {
-	Callers     int
-	Prefix      string
-	IsContended bool
-	Seconds     float64
+	Callers        int
+	Prefix         string
+	IsContended    bool
+	Seconds        float64
+	LocksPerCaller int
 }
 
 // Each of these connects a client, and returns a function that creates its callers.
 var libraries = map[string]func(addresses []string) func() caller{
-	"holdfast":  connectHoldfast,
-	"zookeeper": connectZooKeeper,
-	"etcd":      connectEtcd,
+	"holdfast":         connectHoldfast,
+	"holdfast-session": connectHoldfastSession,
+	"zookeeper":        connectZooKeeper,
+	"etcd":             connectEtcd,
 }
 
 func main() {
@@ -60,27 +62,33 @@ func main() {
 func connectHoldfast(addresses []string) func() caller {
 	client, err := holdfast.New(holdfast.Config{Endpoints: addresses})
 	check(err)
-	pair := func(ctx context.Context, name string) error {
-		lock, err := client.Acquire(ctx, name)
-		if err != nil {
-			return err
-		}
-		return lock.Release()
+	acquire := func(ctx context.Context, name string, ttl time.Duration) (func() error, error) {
+		lock, err := client.Acquire(ctx, name, holdfast.TTL(ttl))
+		return lock.Release, err
 	}
-	return func() caller { return pair }
+	return func() caller { return acquire }
+}
+
+func connectHoldfastSession(addresses []string) func() caller {
+	client, err := holdfast.New(holdfast.Config{Endpoints: addresses})
+	check(err)
+	session, err := client.NewSession(context.Background())
+	check(err)
+	acquire := func(ctx context.Context, name string, _ time.Duration) (func() error, error) {
+		lock, err := session.Acquire(ctx, name)
+		return lock.Release, err
+	}
+	return func() caller { return acquire }
 }
 
 func connectZooKeeper(addresses []string) func() caller {
 	conn, _, err := zk.Connect(addresses, 30*time.Second, zk.WithLogInfo(false))
 	check(err)
-	pair := func(_ context.Context, name string) error {
+	acquire := func(_ context.Context, name string, _ time.Duration) (func() error, error) {
 		lock := zk.NewLock(conn, "/"+name, zk.WorldACL(zk.PermAll))
-		if err := lock.Lock(); err != nil {
-			return err
-		}
-		return lock.Unlock()
+		return lock.Unlock, lock.Lock()
 	}
-	return func() caller { return pair }
+	return func() caller { return acquire }
 }
 
 // connectEtcd gives each caller its own session, because the mutexes of one session
@@ -92,12 +100,9 @@ func connectEtcd(addresses []string) func() caller {
 		// The lease must not expire during a later sample.
 		session, err := concurrency.NewSession(client, concurrency.WithTTL(3600))
 		check(err)
-		return func(ctx context.Context, name string) error {
+		return func(ctx context.Context, name string, _ time.Duration) (func() error, error) {
 			mutex := concurrency.NewMutex(session, name)
-			if err := mutex.Lock(ctx); err != nil {
-				return err
-			}
-			return mutex.Unlock(ctx)
+			return func() error { return mutex.Unlock(ctx) }, mutex.Lock(ctx)
 		}
 	}
 }
@@ -107,21 +112,44 @@ func loop(callers []caller, l load) []float64 {
 	end := time.Now().Add(time.Duration(l.Seconds * float64(time.Second)))
 	latencies := make([][]float64, len(callers))
 	var group sync.WaitGroup
-	for i, pair := range callers {
+	for i, acquire := range callers {
 		name := fmt.Sprintf("%s/client-%d", l.Prefix, i)
 		if l.IsContended {
 			name = l.Prefix + "/one"
 		}
+		names, ttl := []string{name}, 30*time.Second
+		if l.LocksPerCaller > 0 {
+			names, ttl = nil, 10*time.Minute
+			for n := range l.LocksPerCaller {
+				names = append(names, fmt.Sprintf("%s-%d", name, n))
+			}
+		}
 		group.Go(func() {
 			for turn := 0; turn == 0 || time.Now().Before(end); turn++ {
 				began := time.Now()
-				check(pair(context.Background(), name))
-				latencies[i] = append(latencies[i], time.Since(began).Seconds()*1000)
+				holdAll(acquire, names, ttl)
+				meanMs := time.Since(began).Seconds() * 1000 / float64(len(names))
+				for range names {
+					latencies[i] = append(latencies[i], meanMs)
+				}
 			}
 		})
 	}
 	group.Wait()
 	return slices.Concat(latencies...)
+}
+
+// holdAll acquires the locks one by one, and then releases them.
+func holdAll(acquire caller, names []string, ttl time.Duration) {
+	var releases []func() error
+	for _, name := range names {
+		release, err := acquire(context.Background(), name, ttl)
+		check(err)
+		releases = append(releases, release)
+	}
+	for _, release := range releases {
+		check(release())
+	}
 }
 
 func cpuTime() time.Duration {
