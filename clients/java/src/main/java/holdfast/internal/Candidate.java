@@ -50,12 +50,16 @@ final class Candidate {
   }
 
   void run() throws InterruptedException {
+    CompletableFuture<Void> latest = CompletableFuture.completedFuture(null);
     while (!supervisor.stopping.isCanceled()) {
       var ended = new CompletableFuture<Void>();
+      latest = ended;
       supervisor.spawn(this::campaign, () -> ended.complete(null));
       supervisor.stopping.await(ended, Waits.FOREVER_MS);
     }
     if (supervisor.stopping.reason() instanceof SessionLoss loss) {
+      // An error handler that campaigns in a new session must not start a term beside this one.
+      engine.closing.await(latest, Waits.FOREVER_MS);
       throw loss.toException();
     }
   }
