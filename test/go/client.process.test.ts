@@ -32,6 +32,7 @@ t.test('the tests pass under the race detector, on virtual time and with a real 
 
 t.test('the client passes the cells that wait for no lease, and a few connection cases', { ...options }, async (t) => {
   const events = ['work throws', 'closed', 'closed while waiting', 'lost grant', 'reserved characters in a name']
+  events.push('session: closed session', 'queue position in a session')
   const select = (plans: readonly Plan[]) =>
     plans.filter(({ event, row }) => events.includes(event) && row.mode === 'exclusive')
   const testbed = await startTestbed(t)

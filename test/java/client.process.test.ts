@@ -21,6 +21,7 @@ t.test('`mvn verify` passes, with Error Prone, the JUnit tests and the formatter
 
 t.test('the client passes the cells that wait for no lease', { ...options }, async (t) => {
   const events = ['work throws', 'closed', 'closed while waiting', 'lost grant', 'partitions: handover']
+  events.push('session: closed session', 'queue position in a session')
   const select = (plans: readonly Plan[]) =>
     plans.filter(({ event, row }) => events.includes(event) && row.mode === 'exclusive')
   const testbed = await startTestbed(t)
