@@ -89,6 +89,8 @@ async function askCluster(cluster: Cluster, id: string): Promise<SafeStop | Fail
     })
   } catch (error) {
     if (isHoldfastError(error) && error.code === 'majority_at_risk') return unsafe(descriptionOf(error), error)
+    if (isHoldfastError(error) && error.code === 'not_found')
+      throw new Failure('refused', printable(descriptionOf(error)), { cause: error })
     const failure = failureOf(error)
     if (failure.ending === 'unreachable') return failure
     throw failure

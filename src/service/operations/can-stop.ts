@@ -44,8 +44,11 @@ function check({ node, member, auth }: StopRequest, done: Done): void {
   const { replica } = node
   // A node that is not ready may have an outdated list of voters.
   if (replica?.fitness.canStartRequests !== true) return done({ problem: noLeader(node) })
-  if (!replica.core.raft.members.includes(member))
-    return done({ problem: { code: 'not_found', detail: `${member} is not a member` } })
+  const { members } = replica.core.raft
+  if (!members.includes(member)) {
+    const detail = `${member} is not one of the members: ${members.join(', ')}`
+    return done({ problem: { code: 'not_found', detail } })
+  }
   replica.operators.statuses.checkStop(member, ({ isSafe, remaining, obstacles }) => {
     const { voters } = replica.core.raft
     if (isSafe) return done(ok({ member, voters: voters.length, remaining: remaining.length }))
