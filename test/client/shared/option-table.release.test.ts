@@ -50,7 +50,7 @@ const samples: Record<OptionName, unknown> = {
   cause: 'why',
   jitterMs: 900,
   startDeadlineMs: 1000,
-  drainMs: 1000,
+  drainMs: 500,
   timeZone: 'UTC',
   catchUpMs: 60_000,
   retryMs: 500,
@@ -192,7 +192,7 @@ function respond(request: SentRequest, isBusy: boolean): ScriptedResult {
   if (method === 'DELETE') return { status: 204 }
   if (path.endsWith('/renew')) return { status: 200, body: grant }
   if (path.endsWith('/x/release')) return { status: 200, body: { ...grant, released: true } }
-  if (path === '/v1/locks/release') return { status: 200, body: { released: [], stale: [] } }
+  if (path === '/v1/locks/release') return { status: 200, body: { released: fields['locks'], stale: [] } }
   if (path.includes('prefix=x%2F')) return { status: 200, body: groupOfOneWorker() }
   if (!path.endsWith('/check')) return problem(403, 'forbidden')
   return { status: 200, body: { ...grant, valid: true, holders: [{ ...holder, metadata: null }] } }
