@@ -301,7 +301,8 @@ function ownTtlOf(request: Request): number {
  * Reconstructs the result of a command whose log entry this node skipped by installing a snapshot (H19). This works
  * only while the request or session still lists the attempt. Otherwise the records do not say whether it was withdrawn,
  * was rejected or never arrived, and the result is null. It is also null if the session or any part of the grant has
- * ended. `validForMs` is measured from now, because the entry's time is unknown.
+ * ended. `validForMs` is measured from now, because the entry's time is unknown. An attempt that was answered with a
+ * session's queue position gets the request's current position or its grant, as a retry would.
  */
 export function outcomeAfterSnapshot(
   state: LockState,

@@ -150,6 +150,15 @@ t.test('H19 a node that has skipped an entry finds the queue position of its att
   t.same(command.kind === 'acquire' && outcomeAfterSnapshot(table.state, commandId, command), result)
 })
 
+t.test('H19 a node that has skipped the queue position and the grant responds with the grant', async (t) => {
+  const { table, session, release, next } = contended()
+  const command = table.acquireCommand({ session, waitMs: day, pollMs: 0 })
+  const { commandId } = table.send(command)
+  release()
+  const outcome = command.kind === 'acquire' && outcomeAfterSnapshot(table.state, commandId, command)
+  t.match(outcome, { kind: 'granted', token: next })
+})
+
 t.test('the upgrade hides a grant that cluster version 10 has shown, and would reclaim', async (t) => {
   const { table, session, acquire, release, next } = contended(10)
   acquire()

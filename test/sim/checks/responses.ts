@@ -72,7 +72,8 @@ export class ResponseChecks {
   /** Checks that the result that a client received is one that the log produced for that attempt. */
   answered(tag: string, result: Result): void {
     const isSame = (logged: Result): boolean =>
-      isSameData(logged, result) || (this.hasInstalledSnapshot && isSameGrant(logged, result))
+      isSameData(logged, result) ||
+      (this.hasInstalledSnapshot && (isSameGrant(logged, result) || isLaterState(logged, result)))
     this.#checkLogged(tag, result, isSame)
   }
 
@@ -159,6 +160,16 @@ function isSameGrant(logged: Result, answered: Result): boolean {
       result.kind === 'granted' && result.others?.map(normalize),
     ])
   return logged.kind === answered.kind && 'validForMs' in logged && normalize(logged) === normalize(answered)
+}
+
+/**
+ * An attempt that got its queue position stays with a session's request. A node that has skipped that outcome therefore
+ * responds as it would to a retry: with the request's current position, or with its grant (H19, H95).
+ */
+function isLaterState(logged: Result, answered: Result): boolean {
+  if (logged.kind !== 'stillWaiting' || logged.session === null) return false
+  if (answered.kind !== 'stillWaiting' && answered.kind !== 'granted') return false
+  return answered.session === logged.session && answered.sequence === logged.sequence
 }
 
 /** A problem has all plain fields of the rejection except the owner's name, and the same holders and run. */
