@@ -208,6 +208,13 @@ t.test('L2 a waiter that polls again at once must keep its sequence number', asy
   t.same(violated([poll, stillWaiting('y', 8, [4000, 5500])]), [], 'it polled again late')
   t.same(violated([poll, stillWaiting('y', 8, [1510, 6000])]), [], 'its second poll was delayed')
   t.same(violated([poll, stillWaiting('z', 8, [1510, 3010])]), [], 'it is another request')
+  const endsAt = times.waitMs
+  const lastPoll = stillWaiting('y', 7, [endsAt - 1000, endsAt - 5])
+  t.same(
+    violated([poll, lastPoll, stillWaiting('y', 8, [endsAt, endsAt + 10])]),
+    [],
+    'its wait ended between two polls',
+  )
 })
 
 t.test('L1 a lock must not keep its holder for longer than the TTL while the clients are silent', async (t) => {

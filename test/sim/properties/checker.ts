@@ -234,6 +234,8 @@ function* lostPositions({ calls }: Evidence): Iterable<string> {
   for (const [earlier, later] of pairsOf(polls)) {
     const gapMs = later.tracked.sentAt - earlier.tracked.repliedAt
     if (earlier.requestId !== later.requestId || gapMs < 0 || gapMs > promptMs) continue
+    // A poll after the end of the wait starts a new one.
+    if (later.tracked.repliedAt >= firstSentAt(calls, later.requestId) + later.waitMs) continue
     const before = resultOf(earlier)
     const after = resultOf(later)
     if (before?.kind !== 'stillWaiting' || (after?.kind !== 'stillWaiting' && after?.kind !== 'granted')) continue
