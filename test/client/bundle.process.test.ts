@@ -23,6 +23,7 @@ client.acquire(process.argv[1]).then(async (lock) => {
     leastMs = Math.min(leastMs, leftMs)
   }
   console.log(leftMs > 0 ? 'renewed' : 'lost')
+  await lock.release()
   await client.close()
 })
 `
