@@ -202,12 +202,12 @@ func parseKey(data []byte) (string, error) {
 	return key, nil
 }
 
-func parseKeyFile(files []source, isReload bool) (string, error) {
+func parseKeyFile(files []source) (string, error) {
 	key, err := parseKey([]byte(files[0].text))
 	if err != nil {
 		return "", files[0].invalid(err.Error())
 	}
-	if isReload && cutOffKeyPattern.MatchString(key) {
+	if cutOffKeyPattern.MatchString(key) {
 		return "", files[0].invalid("it ends in the middle of a key")
 	}
 	return key, nil

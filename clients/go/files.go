@@ -77,9 +77,8 @@ func (s *source) name() string {
 
 func (s *source) invalid(why string) error { return fmt.Errorf("invalid %s: %s", s.name(), why) }
 
-// A parser converts files to their value. On a reload there is a last good value,
-// which is better than one that looks half-written.
-type parser[T any] func(sources []source, isReload bool) (T, error)
+// A parser converts files to their value.
+type parser[T any] func(sources []source) (T, error)
 
 type loaded[T any] struct {
 	sources []source
@@ -112,7 +111,7 @@ func followFiles[T any](parse parser[T], log *slog.Logger, sources ...source) (r
 			return nil, err
 		}
 	}
-	value, err := parse(sources, false)
+	value, err := parse(sources)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +170,7 @@ func (f *follower[T]) reload() (value T, err error) {
 	if slices.Equal(sources, last.sources) {
 		return last.value, nil
 	}
-	value, err = f.parse(sources, true)
+	value, err = f.parse(sources)
 	if err == nil {
 		f.lastGood.Store(&loaded[T]{sources, value})
 	}

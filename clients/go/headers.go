@@ -55,8 +55,8 @@ func loadHeaders(config Config) (headerSource, error) {
 	case path != "" && lines != "":
 		return headerSource{}, errors.New("set either HOLDFAST_HEADERS or HOLDFAST_HEADERS_FILE, not both")
 	case path != "":
-		parse := func(files []source, isReload bool) (string, error) {
-			return parseHeadersFile(files[0], isReload, config)
+		parse := func(files []source) (string, error) {
+			return parseHeadersFile(files[0], config.hasKey())
 		}
 		current, err := followFiles(parse, config.Logger, source{option: "HOLDFAST_HEADERS_FILE", path: path, isPathSecret: true})
 		return headerSource{lines: current, hasSecret: true}, err
@@ -76,18 +76,15 @@ func fixedHeaders(headers Headers, hasKey bool) (headerSource, error) {
 	return headerSource{lines: func(context.Context, time.Duration) string { return lines }, hasSecret: len(headers) > 0}, nil
 }
 
-func parseHeadersFile(file source, isReload bool, config Config) (string, error) {
+func parseHeadersFile(file source, hasKey bool) (string, error) {
 	headers, err := parseHeaders(file.option, file.text)
 	if err != nil {
 		return "", err
 	}
 	if len(headers) == 0 {
-		if isReload || strings.TrimSpace(file.text) == "" {
-			return "", file.invalid("the file contains no header")
-		}
-		config.Logger.Warn("holdfast: the file in HOLDFAST_HEADERS_FILE has only comments, so none of its lines is sent")
+		return "", file.invalid("the file contains no header")
 	}
-	lines, err := headers.encode(config.hasKey())
+	lines, err := headers.encode(hasKey)
 	if err != nil {
 		return "", file.invalid(err.Error())
 	}
@@ -97,7 +94,7 @@ func parseHeadersFile(file source, isReload bool, config Config) (string, error)
 // parseHeaders parses the lines that an environment variable provides.
 func parseHeaders(variable, lines string) (Headers, error) {
 	headers := Headers{}
-	for line := range strings.Lines(lines) {
+	for line := range strings.FieldsFuncSeq(lines, func(r rune) bool { return r == '\r' || r == '\n' }) {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue

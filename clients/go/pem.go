@@ -18,7 +18,7 @@ var (
 
 const blockRule = "that starts on a line of its own, without indentation or a byte order mark"
 
-func parseCAs(files []source, _ bool) (*x509.CertPool, error) {
+func parseCAs(files []source) (*x509.CertPool, error) {
 	certificates, err := certificatesIn(files[0])
 	if err != nil {
 		return nil, err
@@ -29,7 +29,7 @@ func parseCAs(files []source, _ bool) (*x509.CertPool, error) {
 }
 
 // parseClientCertificate takes the chain from the first file, and the key from the last.
-func parseClientCertificate(files []source, _ bool) (*tls.Certificate, error) {
+func parseClientCertificate(files []source) (*tls.Certificate, error) {
 	file, keyFile := files[0], files[len(files)-1]
 	chain, err := certificatesIn(file)
 	if err != nil {

@@ -26,16 +26,11 @@ export interface ReloadListener {
   readonly onChange?: () => void
 }
 
-export interface ParseContext extends Pick<ReloadListener, 'warn'> {
-  /** Whether there is a last good value, which is better than one that looks half-written. */
-  readonly isReload: boolean
-}
-
 /** The sources of one value. A certificate and its key are two. */
 export type Sources = readonly [Source, ...Source[]]
 
 /** Throws `invalid_option` if the texts are invalid. */
-type Parse<Value> = (sources: Sources, context: ParseContext) => Value
+type Parse<Value> = (sources: Sources) => Value
 
 export function inlineSource(setting: string, text: string): Source {
   return { setting, label: 'the value', text, file: null }
@@ -78,7 +73,7 @@ export class Reloading<Value> {
     this.#listener = listener
     this.#readAtMs = sources.some(({ file }) => file !== null) ? -Infinity : Infinity
     this.#sources = sources
-    this.#value = parse(sources, { isReload: false, warn: listener.warn })
+    this.#value = parse(sources)
   }
 
   /** The texts of the last good value. */
@@ -126,7 +121,7 @@ export class Reloading<Value> {
   #adopt(current: Sources): void {
     const hasChanged = current.some(({ text }, n) => text !== this.#sources[n]?.text)
     if (!hasChanged && this.#problem === null) return
-    if (hasChanged) this.#value = this.#parse(current, { isReload: true, warn: this.#listener.warn })
+    if (hasChanged) this.#value = this.#parse(current)
     this.#sources = current
     this.#problem = null
     this.#listener.onChange?.()

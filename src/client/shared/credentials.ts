@@ -12,7 +12,7 @@ import type { ClientCertificate } from './pem.ts'
 import { Reloader } from './reloader.ts'
 import type { Reloadable } from './reloader.ts'
 import { fileSource, inlineSource, invalidSource, Reloading } from './credential-files.ts'
-import type { ParseContext, ReloadListener, Sources } from './credential-files.ts'
+import type { ReloadListener, Sources } from './credential-files.ts'
 import { warn } from './report.ts'
 import type { ClientOptions } from './types.ts'
 
@@ -175,12 +175,9 @@ export class Credentials {
     }
   }
 
-  #parseHeadersFile([source]: Sources, context: ParseContext): ExtraHeaders {
+  #parseHeadersFile([source]: Sources): ExtraHeaders {
     const headers = parseHeaderText(source.setting, source.text)
-    if (Object.keys(headers).length === 0) {
-      if (context.isReload || source.text.trim() === '') throw invalidSource(source, 'contains no header')
-      context.warn(invalidSource(source, 'has only comments, so none of its lines is sent').message)
-    }
+    if (Object.keys(headers).length === 0) throw invalidSource(source, 'contains no header')
     this.#checkAuthorization(source.setting, headers)
     return { ...headers, ...this.#fixedHeaders }
   }
@@ -216,10 +213,10 @@ function keySources(options: CredentialOptions, variables: Variables): Sources |
   return [inlineSource(key.name, key.value)]
 }
 
-function parseKey([source]: Sources, { isReload }: ParseContext): string {
+function parseKey([source]: Sources): string {
   const key = source.text.trim()
   if (!keyForm.test(key)) throw invalidSource(source, `must contain ${keyDescription}`)
-  if (isReload && cutOffKey.test(key)) throw invalidSource(source, 'ends in the middle of a key')
+  if (cutOffKey.test(key)) throw invalidSource(source, 'ends in the middle of a key')
   return key
 }
 

@@ -20,7 +20,7 @@ export function parseHeaderLines(setting: string, lines: readonly string[]): Ext
 
 /** Parses a file or a variable, in which empty lines and lines that start with `#` are ignored. */
 export function parseHeaderText(setting: string, text: string): ExtraHeaders {
-  const lines = text.split('\n').map((line) => line.trim())
+  const lines = text.split(/[\r\n]/).map((line) => line.trim())
   const headerLines = lines.filter((line) => line !== '' && !line.startsWith('#'))
   return parseHeaderLines(setting, headerLines)
 }

@@ -69,13 +69,12 @@ class Source:
 class Reloading(Generic[T]):
     """A value that follows its files. It has no mutex, which a fork could leave locked.
 
-    `parse` raises ValueError for invalid content. Its second argument says whether there is a last good value, which is
-    better than one that looks half-written.
+    `parse` raises ValueError for invalid content.
     """
 
-    def __init__(self, sources: list[Source], parse: Callable[[list[Source], bool], T]) -> None:
+    def __init__(self, sources: list[Source], parse: Callable[[list[Source]], T]) -> None:
         self._parse = parse
-        self._last_good = (sources, parse(sources, False))
+        self._last_good = (sources, parse(sources))
         self._problem: str | None = None
 
     def read(self) -> T:
@@ -83,7 +82,7 @@ class Reloading(Generic[T]):
         try:
             current = [source.reread() for source in sources]
             if current != sources:
-                value = self._parse(current, True)
+                value = self._parse(current)
                 self._last_good = (current, value)
             self._problem = None
         except ValueError as error:

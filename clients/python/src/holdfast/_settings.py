@@ -123,12 +123,12 @@ def _follow_key(key: str | None, path: FilePath | None) -> Reloading[str] | str 
     return key.strip() if key else None
 
 
-def _parse_key(sources: list[Source], is_reload: bool) -> str:
+def _parse_key(sources: list[Source]) -> str:
     [source] = sources
     key = source.text.strip()
     if not _KEY.search(key):
         raise ValueError(f"{source} must contain {_KEY_DESCRIPTION}")
-    if is_reload and _CUT_OFF_KEY.fullmatch(key):
+    if _CUT_OFF_KEY.fullmatch(key):
         raise ValueError(f"{source} ends in the middle of a key")
     return key
 
@@ -192,19 +192,17 @@ def _follow_headers(given: Mapping[str, str] | None, *, has_key: bool) -> Reload
     return Reloading([source], functools.partial(_parse_headers_file, has_key=has_key))
 
 
-def _parse_headers_file(sources: list[Source], is_reload: bool, *, has_key: bool) -> dict[str, str]:
+def _parse_headers_file(sources: list[Source], *, has_key: bool) -> dict[str, str]:
     [source] = sources
     headers = _parse_headers(source.text, str(source), has_key=has_key)
     if not headers:
-        if is_reload or not source.text.strip():
-            raise ValueError(f"{source} contains no header")
-        logger.warning("%s has only comments, so none of its lines is sent", str(source))
+        raise ValueError(f"{source} contains no header")
     return headers
 
 
 def _parse_headers(text: str, option: str, *, has_key: bool) -> dict[str, str]:
     pairs = []
-    for line in map(str.strip, text.split("\n")):
+    for line in map(str.strip, re.split(r"[\r\n]", text)):
         if not line or line.startswith("#"):
             continue
         name, colon, value = line.partition(":")

@@ -62,12 +62,12 @@ def _create_context(authorities: str | None, certificate: _ClientCertificate | N
     return context
 
 
-def _parse_authorities(sources: list[Source], _is_reload: bool) -> str:
+def _parse_authorities(sources: list[Source]) -> str:
     [source] = sources
     return _certificates_in(source)
 
 
-def _parse_client_certificate(sources: list[Source], _is_reload: bool) -> _ClientCertificate:
+def _parse_client_certificate(sources: list[Source]) -> _ClientCertificate:
     chain = sources[0]
     key = sources[-1]
     _certificates_in(chain)

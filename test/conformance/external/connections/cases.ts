@@ -161,11 +161,18 @@ const files: Cases = {
     Object.assign(scene.gateway.requiredHeaders, { 'x-token': `${secret} #2`, '#x-token': undefined })
     await scene.keepsLock()
   },
-  async 'starts with only comments in the headers file, and warns'(scene) {
-    scene.write('HEADERS', `#X-Token: ${secret}\n`)
-    Object.assign(scene.gateway.requiredHeaders, { 'x-token': undefined, '#x-token': undefined })
+  async 'ends a comment in the headers file at a carriage return'(scene) {
+    scene.write('HEADERS', `X-Tenant: a\n# The gateway\rX-Token: ${secret}\r`)
+    scene.gateway.requiredHeaders['x-token'] = secret
     await scene.keepsLock()
-    await scene.warnsOnce(variableOf('HEADERS'), /only comments/)
+  },
+  async 'rejects a headers file whose only header is commented out'(scene) {
+    scene.write('HEADERS', `#X-Token: ${secret}\n`)
+    await scene.fails(variableOf('HEADERS'), /no header/)
+  },
+  async 'rejects a key file that is cut off'(scene) {
+    scene.write('KEY', `hf_${'1'.repeat(12)}_${secret}`)
+    await scene.fails(variableOf('KEY'), /middle of a key/)
   },
   async 'rejects an empty headers file'(scene) {
     scene.write('HEADERS', '\n')

@@ -21,10 +21,10 @@ final class AccessKey {
     return new Reloader<>(
         List.of(file),
         log,
-        (texts, isReload) -> {
+        texts -> {
           String key = parse(file.setting, texts.get(0));
-          if (isReload && CUT_OFF.matcher(key).matches()) {
-            throw file.invalid("the key is cut off");
+          if (CUT_OFF.matcher(key).matches()) {
+            throw file.invalid("it ends in the middle of a key");
           }
           return key;
         });

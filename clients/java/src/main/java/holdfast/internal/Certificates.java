@@ -29,7 +29,7 @@ final class Certificates {
 
   /** Follows a CA file. */
   static Supplier<List<X509Certificate>> trustedIn(SettingFile file, Log log) {
-    return new Reloader<>(List.of(file), log, (texts, isReload) -> parse(file, texts.get(0)));
+    return new Reloader<>(List.of(file), log, texts -> parse(file, texts.get(0)));
   }
 
   /** Returns all certificates in the text, or throws {@link IllegalArgumentException}. */

@@ -36,7 +36,7 @@ final class ClientCertificate extends X509ExtendedKeyManager {
     return new Reloader<>(
         List.of(certificateFile, keyFile),
         log,
-        (texts, isReload) -> {
+        texts -> {
           List<X509Certificate> chain = Certificates.parse(certificateFile, texts.get(0));
           PrivateKey key = PrivateKeys.parse(keyFile, texts.get(1));
           if (!PrivateKeys.matches(key, chain.get(0))) {

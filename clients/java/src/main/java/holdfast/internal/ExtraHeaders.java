@@ -32,13 +32,10 @@ final class ExtraHeaders {
     return new Reloader<>(
         List.of(file),
         log,
-        (texts, isReload) -> {
+        texts -> {
           Map<String, String> headers = parse(file.setting, texts.get(0), hasKey);
           if (headers.isEmpty()) {
-            if (isReload || texts.get(0).isBlank()) {
-              throw file.invalid("it contains no header");
-            }
-            log.warn(file.setting + " has only comments, so none of its lines is sent");
+            throw file.invalid("it contains no header");
           }
           return headers;
         });
@@ -46,7 +43,7 @@ final class ExtraHeaders {
 
   private static Map<String, String> parse(String setting, String text, boolean hasKey) {
     List<Map.Entry<String, String>> entries = new ArrayList<>();
-    for (String line : text.split("\n", -1)) {
+    for (String line : text.lines().toList()) {
       if (!line.isBlank() && !line.strip().startsWith("#")) {
         String[] parts = line.strip().split(":", 2);
         Settings.require(

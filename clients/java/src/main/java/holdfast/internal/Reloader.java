@@ -23,11 +23,8 @@ final class Reloader<T> implements Supplier<T>, Credential<T> {
   private static final long HUNG_AFTER_MS = 1000;
 
   interface Parser<T> {
-    /**
-     * Throws {@link IllegalArgumentException} for invalid content. On a reload, that includes
-     * content that looks half-written.
-     */
-    T parse(List<String> texts, boolean isReload);
+    /** Throws {@link IllegalArgumentException} for invalid content. */
+    T parse(List<String> texts);
   }
 
   private final List<SettingFile> files;
@@ -45,7 +42,7 @@ final class Reloader<T> implements Supplier<T>, Credential<T> {
     this.parser = parser;
     this.log = log;
     texts = read();
-    value = parser.parse(texts, false);
+    value = parser.parse(texts);
   }
 
   @Override
@@ -99,7 +96,7 @@ final class Reloader<T> implements Supplier<T>, Credential<T> {
     try {
       List<String> current = read();
       if (!current.equals(texts)) {
-        value = parser.parse(current, true);
+        value = parser.parse(current);
         texts = current;
       }
       lastWarning = "";
