@@ -7,9 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -65,7 +63,7 @@ func followClientCertificate(config Config, endpoints []string) (reloader[*tls.C
 		return nil, nil
 	}
 	if !hasOption {
-		config.ClientCertFile, config.ClientKeyFile = certificateVariables(config.Logger)
+		config.ClientCertFile, config.ClientKeyFile = env("HOLDFAST_CLIENT_CERT_FILE"), env("HOLDFAST_CLIENT_KEY_FILE")
 	}
 	if config.ClientCertFile == "" && config.ClientKeyFile == "" {
 		return nil, nil
@@ -82,23 +80,6 @@ func followClientCertificate(config Config, endpoints []string) (reloader[*tls.C
 		sources = append(sources, source{option: clientKeyOption, path: config.ClientKeyFile, isPathSecret: true})
 	}
 	return followFiles(parseClientCertificate, config.Logger, sources...)
-}
-
-// certificateVariables requires an opt-in, because an application that is older
-// than these variables may use them for its own purposes.
-func certificateVariables(log *slog.Logger) (certFile, keyFile string) {
-	certFile, keyFile = env("HOLDFAST_CLIENT_CERT_FILE"), env("HOLDFAST_CLIENT_KEY_FILE")
-	switch strings.ToLower(env("HOLDFAST_PRESENT_CLIENT_CERT")) {
-	case "true", "yes", "1":
-		return certFile, keyFile
-	case "false", "no", "0":
-		return "", ""
-	}
-	if certFile != "" || keyFile != "" {
-		log.Warn("holdfast: HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE are ignored: " +
-			"set HOLDFAST_PRESENT_CLIENT_CERT to true to use them, or to false to silence this warning")
-	}
-	return "", ""
 }
 
 func checkCertificateHasEffect(config Config, endpoints []string) error {

@@ -2,7 +2,6 @@
 // while the process runs, as Kubernetes does with tokens, so each thread rereads them itself. No message contains a secret.
 import type { ConnectionOptions } from 'node:tls'
 import { monotonicMs } from '../../base/real-timers.ts'
-import { switchOf } from '../../base/switches.ts'
 import { parseEndpoint } from './endpoint-list.ts'
 import { invalid } from './errors.ts'
 import { checkHeadersOption, parseHeaderText } from './extra-headers.ts'
@@ -220,10 +219,6 @@ function parseKey([source]: Sources): string {
   return key
 }
 
-const missingOptIn =
-  'HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE are ignored: ' +
-  'set HOLDFAST_PRESENT_CLIENT_CERT to true to use them, or to false to silence this warning'
-
 function clientCertificateSources(
   options: CredentialOptions,
   variables: Variables,
@@ -232,12 +227,6 @@ function clientCertificateSources(
   const [certificate, key] = hasOption
     ? [given('clientCertFile', options.clientCertFile), given('clientKeyFile', options.clientKeyFile)]
     : [variable(variables, 'HOLDFAST_CLIENT_CERT_FILE'), variable(variables, 'HOLDFAST_CLIENT_KEY_FILE')]
-  // An application that is older than these variables may use them for its own purposes, so they need an opt-in.
-  const optIn = switchOf(variables['HOLDFAST_PRESENT_CLIENT_CERT'])
-  if (!hasOption && optIn !== true) {
-    const shouldWarn = (certificate !== null || key !== null) && optIn === null
-    return { clientCertificate: null, ...(shouldWarn && { warning: missingOptIn }) }
-  }
   const withoutEffect = ({ name }: Setting, reason: string): { clientCertificate: null; warning: string } => {
     const problem = invalid(name, `has no effect, because ${reason}`)
     if (hasOption) throw problem

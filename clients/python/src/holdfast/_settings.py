@@ -133,21 +133,6 @@ def _parse_key(sources: list[Source]) -> str:
     return key
 
 
-def _certificate_variables() -> tuple[str | None, str | None]:
-    """These variables need an opt-in, because an older application may use them for its own purposes."""
-    certificate = _variable("HOLDFAST_CLIENT_CERT_FILE")
-    key = _variable("HOLDFAST_CLIENT_KEY_FILE")
-    opt_in = (_variable("HOLDFAST_PRESENT_CLIENT_CERT") or "").lower()
-    if opt_in in ("true", "yes", "1"):
-        return certificate, key
-    if (certificate or key) and opt_in not in ("false", "no", "0"):
-        logger.warning(
-            "HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE are ignored: "
-            "set HOLDFAST_PRESENT_CLIENT_CERT to true to use them, or to false to silence this warning"
-        )
-    return None, None
-
-
 def _open_client_certificate(
     endpoints: list[Endpoint], certificate: FilePath | None, key: FilePath | None
 ) -> list[Source]:
@@ -155,7 +140,8 @@ def _open_client_certificate(
     key_option = "client_key_file (HOLDFAST_CLIENT_KEY_FILE)"
     has_option = certificate is not None or key is not None
     if not has_option:
-        certificate, key = _certificate_variables()
+        certificate = _variable("HOLDFAST_CLIENT_CERT_FILE")
+        key = _variable("HOLDFAST_CLIENT_KEY_FILE")
 
     def report(problem: str) -> None:
         if has_option:
