@@ -20,7 +20,7 @@ export function parseEndpointList(text: string): readonly string[] {
     if (entry.includes('://')) return parseEndpoint(entry)
     if (schemes.size > 1) throw malformed(entry, 'needs a scheme, because the list has both http:// and https://')
     if (!hasPort(entry) && entries.some(hasPort)) throw malformed(entry, 'has no port; give every address its own port')
-    if (!hasPort(entry) && hasPath(entry)) throw malformed(entry, 'must start with http:// or https://')
+    if (!hasPort(entry) && /\/./.test(entry)) throw malformed(entry, 'must start with http:// or https://')
     return normalize(`${scheme}${entry}`, entry)
   })
   return [...new Set(endpoints)]
@@ -104,13 +104,7 @@ function originOrThrow(url: string, entry: string): string {
 }
 
 function hasPort(entry: string): boolean {
-  return (hasPath(entry) ? /^(?:\w+:\/\/)?[^/]*:\d+\// : /:\d+\/?$/).test(entry)
-}
-
-/** The slashes in `//host` and `host/.` start no path, because a URL ignores them. */
-function hasPath(entry: string): boolean {
-  const url = entry.includes('://') ? entry : `http://${entry}`
-  return /:\/\/.*\/./.test(url) && originOf(url) === null
+  return /^(?:\w+:\/\/)?[^/]*:\d+(?:\/|$)/.test(entry)
 }
 
 function malformed(entry: string, why: string): Error {

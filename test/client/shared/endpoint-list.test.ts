@@ -18,9 +18,9 @@ t.test('a list may be written as people type it', async (t) => {
   t.same(parseEndpointList('proxy'), ['http://proxy'])
 })
 
-t.test('slashes and dots that a URL ignores are no path prefix, as in 0.8.0', async (t) => {
-  for (const list of ['//a:1,b:2', '/a:1/,/b:2']) t.same(parseEndpointList(list), ['http://a:1', 'http://b:2'], list)
-  for (const list of ['//a', 'a/.', 'a/?']) t.same(parseEndpointList(list), ['http://a'], list)
+t.test('an address without a scheme can have a path only after its port', async (t) => {
+  for (const list of ['//a:1', '/a:1/', '//a', 'a/.', 'a/locks'])
+    t.throws(() => parseEndpointList(list), { code: 'invalid_option', message: /must start with http/ }, list)
   t.same(parseEndpointList('a:1/locks,b:2/locks'), ['http://a:1/locks', 'http://b:2/locks'])
 })
 
