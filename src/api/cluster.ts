@@ -184,30 +184,27 @@ export const ClusterView = Type.Object({
       { description: 'the pending version upgrade; null unless this node supports a newer cluster version' },
     ),
   ),
-  quarantine: Type.Optional(
-    orNull(
-      Type.Object(
-        {
-          remainingMs: count('time until all locks are granted; it passes only while the cluster has a leader'),
-          allLocksMs: Type.Optional(count('the part of that time during which no lock is granted')),
-          scopes: Type.Optional(
-            Type.Array(
-              Type.Object({
-                scope: Type.String({ description: 'a lock name, or a prefix that ends in `/` or `*`' }),
-                remainingMs: count('time until these locks are granted'),
-              }),
-              { description: 'the locks that stay in quarantine for longer, as far as the caller may read them' },
-            ),
+  quarantine: orNull(
+    Type.Object(
+      {
+        remainingMs: count('time until all locks are granted; it passes only while the cluster has a leader'),
+        allLocksMs: Type.Optional(count('the part of that time during which no lock is granted')),
+        scopes: Type.Optional(
+          Type.Array(
+            Type.Object({
+              scope: Type.String({ description: 'a lock name, or a prefix that ends in `/` or `*`' }),
+              remainingMs: count('time until these locks are granted'),
+            }),
+            { description: 'the locks that stay in quarantine for longer, as far as the caller may read them' },
           ),
-        },
-        {
-          description:
-            'the quarantine of a recovered cluster, during which locks are not granted; null if there is none',
-        },
-      ),
+        ),
+      },
+      {
+        description: 'the quarantine of a recovered cluster, during which locks are not granted; null if there is none',
+      },
     ),
   ),
-  preferredLeaders: Type.Optional(Type.Array(Type.String(), { description: "this node's `--preferred-leaders`" })),
+  preferredLeaders: Type.Array(Type.String(), { description: "this node's `--preferred-leaders`" }),
   access: NodeAccess,
   configErrors: Type.Array(ConfigError, {
     description: 'configuration that this node could not reload, so that the previous content is still in use',
@@ -224,20 +221,18 @@ export const ClusterView = Type.Object({
     usedBytes: count('memory accounted to locks and sessions'),
     limitBytes: orNull(count('the smallest `memoryBytes` of all members; above it, new work is rejected')),
   }),
-  nearLimits: Type.Optional(
-    Type.Array(
-      Type.Object({
-        limit: Type.String({ description: 'the name of the limit, as in `quota_exceeded` and in the metrics' }),
-        scope: oneOf(['cluster', 'node'], { description: 'whether the limit applies to the cluster or to this node' }),
-        used: count('how much is in use'),
-        max: count('the usage at which new work is rejected'),
-        fullest: Type.Optional(
-          Type.String({ description: 'the session, lock, job or identity concerned; only with `read` on `*`' }),
-        ),
-        detail: Type.String({ description: 'the usage, its likely cause and the remedy' }),
-      }),
-      { description: 'the limits of which at least 80% are in use' },
-    ),
+  nearLimits: Type.Array(
+    Type.Object({
+      limit: Type.String({ description: 'the name of the limit, as in `quota_exceeded` and in the metrics' }),
+      scope: oneOf(['cluster', 'node'], { description: 'whether the limit applies to the cluster or to this node' }),
+      used: count('how much is in use'),
+      max: count('the usage at which new work is rejected'),
+      fullest: Type.Optional(
+        Type.String({ description: 'the session, lock, job or identity concerned; only with `read` on `*`' }),
+      ),
+      detail: Type.String({ description: 'the usage, its likely cause and the remedy' }),
+    }),
+    { description: 'the limits of which at least 80% are in use' },
   ),
   log: Type.Object({
     firstIndex: count('oldest log entry that this node still has'),

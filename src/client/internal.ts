@@ -8,7 +8,7 @@ export { ByteStream } from './calls/byte-stream.ts'
 export { Operations } from './calls/operations.ts'
 export type { ReadOptions } from './calls/operations.ts'
 export { Proclaimer } from './calls/proclaimer.ts'
-export { isAnything, isClusterView, isPause, parseRejection } from './calls/responses.ts'
+export { isClusterView, isPause, parseRejection } from './calls/responses.ts'
 export type {
   ClusterStatus,
   JobPage,

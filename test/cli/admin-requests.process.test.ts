@@ -1,20 +1,12 @@
 // Tests which endpoints get an administrative request. The CLI picks one at random, so most of the mocks are wrong choices.
 import t from 'tap'
 import type { Test } from 'tap'
+import { clusterStatus } from '../support/cluster-status.ts'
 import { environmentFor, holdfast } from '../support/processes/command-line.ts'
 import { problem, startMockNode } from '../support/processes/mock-node.ts'
 
 function startNode(t: Test, self: string, leader: string | null): Promise<string> {
-  const view = {
-    clusterId: 'c',
-    self,
-    leader,
-    term: 1,
-    members: [],
-    commitIndex: 1,
-    appliedIndex: 1,
-    log: { bytes: 0 },
-  }
+  const view = clusterStatus({ self, leader })
   // A node without a leader holds the request for about as long as the CLI waits for it.
   const change =
     leader === null ? problem(503, 'outcome_unknown') : { status: 200, body: { voters: ['n1', 'n2', 'n3'] } }

@@ -5,6 +5,7 @@ import { queryNodes } from '../../src/cli/common/nodes.ts'
 import { leaderOf, nodeRows } from '../../src/cli/output/node-status.ts'
 import { ExchangeError } from '../../src/client/internal.ts'
 import type { ClusterStatus, Environment } from '../../src/client/internal.ts'
+import { clusterStatus } from '../support/cluster-status.ts'
 
 const gateway = 'https://gateway.example/locks'
 const ids = ['n1', 'n2', 'n3']
@@ -20,7 +21,7 @@ function view(self: string, connected = ids): ClusterStatus {
     reachable: connected.includes(id),
     matchIndex: null,
   }))
-  return { clusterId: 'c', self, leader, term: 1, members, commitIndex: 1, appliedIndex: 1, log: { bytes: 0 } }
+  return clusterStatus({ self, leader, members })
 }
 
 /** The gateway returns these bodies in turn, or fails in these ways. */

@@ -6,13 +6,13 @@ import type { NodeStatus } from '../../src/cli/output/node-status.ts'
 import { widthOf } from '../../src/cli/output/table.ts'
 import { screenOf } from '../../src/cli/output/top-screen.ts'
 import type { Size, Snapshot } from '../../src/cli/output/top-screen.ts'
+import { clusterStatus } from '../support/cluster-status.ts'
 
 const ids = ['n1', 'n2', 'n3']
 const defaultSize = { columns: 100, rows: 30 }
 
 function view(self: string, leader: string | null, commitIndex: number): ClusterStatus {
-  return {
-    clusterId: 'c',
+  return clusterStatus({
     self,
     leader,
     term: 4,
@@ -29,9 +29,7 @@ function view(self: string, leader: string | null, commitIndex: number): Cluster
     commitIndex,
     appliedIndex: commitIndex,
     log: { bytes: 3 * 1024 * 1024 },
-    version: 2,
-    upgrade: null,
-  }
+  })
 }
 
 function lock(name: string, facts: { heldMs?: number; queueLength?: number; owner?: string }): LockSummary {

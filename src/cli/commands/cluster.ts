@@ -1,15 +1,7 @@
 // Cluster administration: `transfer-leader` moves leadership, `replace-disk` gives a member a new disk, and
 // `finalize-upgrade` upgrades the cluster version without waiting for the ten-minute rollback window.
 import type { Command } from 'commander'
-import {
-  descriptionOf,
-  isAnything,
-  isCount,
-  isHoldfastError,
-  isRecord,
-  isString,
-  shapeOf,
-} from '../../client/internal.ts'
+import { descriptionOf, isCount, isHoldfastError, isRecord, isString, shapeOf } from '../../client/internal.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
@@ -113,12 +105,7 @@ export function addFinalizeUpgrade(program: Command): void {
   withCluster(command, async (cluster, flags: FinalizeFlags) => {
     await requireOneCluster(cluster)
     const body = flags.without === undefined ? {} : { without: flags.without }
-    const response = await cluster.post('/v1/cluster/finalize-upgrade', body, { check: isAnything })
-    cluster.output.result(response, () => [versionLine(response)])
+    const response = await cluster.post('/v1/cluster/finalize-upgrade', body, { check: shapeOf({ version: isCount }) })
+    cluster.output.result(response, () => [`the cluster has version ${response.version}`])
   })
-}
-
-function versionLine(response: unknown): string {
-  const version = typeof response === 'object' && response !== null && 'version' in response ? response.version : '?'
-  return `the cluster has version ${String(version)}`
 }

@@ -104,14 +104,14 @@ function statusLines(nodes: readonly NodeStatus[]): readonly string[] {
 }
 
 function memoryText(node: NodeStatus | undefined): string | null {
-  if (node?.kind !== 'answered' || node.view.memory === undefined) return null
+  if (node?.kind !== 'answered') return null
   const { usedBytes, limitBytes } = node.view.memory
   return limitBytes === null ? bytesText(usedBytes) : `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`
 }
 
 /** Each node has its own list. It is not a remark, because scripts expect no output on stderr from a healthy cluster. */
 function preferredLeadersText(node: NodeStatus | undefined): string | null {
-  return node?.kind === 'answered' ? node.view.preferredLeaders?.join() || null : null
+  return node?.kind === 'answered' ? node.view.preferredLeaders.join() || null : null
 }
 
 function shortageRemarks(node: NodeStatus): readonly string[] {
@@ -130,12 +130,12 @@ function slownessRemarks(node: NodeStatus): readonly string[] {
   return cause === undefined ? [] : [printable(`${self} is slower than the other members (cause: ${cause})`)]
 }
 
-/** Every node reports the limits of the cluster, so they are taken from one: the leader, if its release reports limits. */
+/** Every node reports the limits of the cluster, so they are taken from one: the leader, if it has responded. */
 function limitRemarks(nodes: readonly NodeStatus[], leader: string | null): readonly string[] {
-  const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.nearLimits ? [node.view] : []))
+  const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
   const reporter = views.find(({ self }) => self === leader) ?? views[0]
   return views.flatMap((view) =>
-    (view.nearLimits ?? []).flatMap(({ scope, detail }) => {
+    view.nearLimits.flatMap(({ scope, detail }) => {
       if (scope !== 'cluster') return [printable(`${view.self}: ${detail}`)]
       return view === reporter ? [printable(detail)] : []
     }),
@@ -170,7 +170,7 @@ function pauseRemarks(pauses: readonly Pause[] | undefined, leader: string | nul
 function upgradeRemark(nodes: readonly NodeStatus[]): string | null {
   const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
   // Use the highest version, because a restarted node reports an older one until it learns the leader's commit index.
-  const reached = Math.max(...views.map(({ version = 1 }) => version))
+  const reached = Math.max(...views.map(({ version }) => version))
   const upgrades = views.flatMap(({ leader, upgrade }) =>
     leader !== null && upgrade && upgrade.to > reached ? [upgrade] : [],
   )

@@ -45,8 +45,7 @@ export async function readMemberConfigs(
   )
   for (const { view } of answered) {
     const reported = configs.get(view.self)?.sharedSettings ?? []
-    const sharedSettings =
-      reported.length > 0 ? reported : accessSettings(view.access ?? { mode: 'open', digest: null })
+    const sharedSettings = reported.length > 0 ? reported : accessSettings(view.access)
     configs.set(view.self, { id: view.self, configErrors: view.configErrors, sharedSettings })
   }
   return [...configs.values()]

@@ -309,22 +309,20 @@ export const isClusterView = acceptingApiType<Static<typeof api.ClusterView>>()(
     commitIndex: isCount,
     appliedIndex: isCount,
     log: shapeOf({ bytes: isCount }),
-    memory: orAbsent(shapeOf({ usedBytes: isCount, limitBytes: orNull(isCount) })),
-    nearLimits: orAbsent(listOf(shapeOf({ scope: isString, detail: isString }))),
-    version: orAbsent(isCount),
-    quarantine: orAbsent(
-      orNull(
-        shapeOf({
-          remainingMs: isCount,
-          allLocksMs: orAbsent(isCount),
-          scopes: orAbsent(listOf(shapeOf({ scope: isString, remainingMs: isCount }))),
-        }),
-      ),
+    memory: shapeOf({ usedBytes: isCount, limitBytes: orNull(isCount) }),
+    nearLimits: listOf(shapeOf({ scope: isString, detail: isString })),
+    version: isCount,
+    quarantine: orNull(
+      shapeOf({
+        remainingMs: isCount,
+        allLocksMs: orAbsent(isCount),
+        scopes: orAbsent(listOf(shapeOf({ scope: isString, remainingMs: isCount }))),
+      }),
     ),
-    preferredLeaders: orAbsent(listOf(isString)),
-    access: orAbsent(shapeOf({ mode: isString, digest: orNull(isString) })),
-    configErrors: orAbsent(listOf(shapeOf({ source: isString, detail: isString }))),
-    upgrade: orAbsent(orNull(shapeOf({ to: isCount, finalizedInMs: orNull(isCount), waitingFor: orNull(isString) }))),
+    preferredLeaders: listOf(isString),
+    access: shapeOf({ mode: isString, digest: orNull(isString) }),
+    configErrors: listOf(shapeOf({ source: isString, detail: isString })),
+    upgrade: orNull(shapeOf({ to: isCount, finalizedInMs: orNull(isCount), waitingFor: orNull(isString) })),
   }),
 )
 

@@ -101,7 +101,7 @@ export class Roster implements PeerRoster {
     return known.filter((address) => typeof address === 'string')
   }
 
-  /** The address for handshakes. Null until the first membership change: peers know it, and may run 0.1.0. */
+  /** The address for handshakes. Null until the first membership change, because peers know the initial addresses. */
   ownAddress(): string | null {
     const raft = this.#raft()
     if (raft === null || raft.configuration.every(({ address }) => address === null)) return null
