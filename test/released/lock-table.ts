@@ -9,6 +9,7 @@ import { takeDelta } from '../../src/lockfsm/checkpoint/delta.ts'
 import { fromRecords } from '../../src/lockfsm/checkpoint/load.ts'
 import { nextDeadline } from '../../src/lockfsm/rules/expiry.ts'
 import type { Command, NumberedCommand } from '../../src/lockfsm/state/command.ts'
+import { liveRecord } from '../../src/lockfsm/state/records.ts'
 import { createState } from '../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
 import { anyHistory } from '../lockfsm/commands.ts'
@@ -34,6 +35,23 @@ function withNewFields<Stored extends { readonly kind: string }>(record: Stored)
   return record.kind === 'schedule' ? { expression: null, previousExpression: null, ...record } : record
 }
 
+/** Releases have another name for one field of a request and of its record, which is stored by position. */
+const releasedName = 'grantedAttempts'
+const currentName = 'answeredAttempts'
+
+function renamed<Stored extends object>(record: Stored, { from, to }: { from: string; to: string }): Stored {
+  const fields = Object.entries(record).map(([name, value]) => [name === from ? to : name, value])
+  return Object.fromEntries(fields)
+}
+
+function asCurrent<Stored extends { readonly kind: string }>(record: Stored): Stored {
+  return renamed(withNewFields(record), { from: releasedName, to: currentName })
+}
+
+function asReleased<Stored extends object>(record: Stored): Stored {
+  return renamed(record, { from: currentName, to: releasedName })
+}
+
 class TwinTable extends Table {
   readonly #theirs: Rules
   #twin: LockState
@@ -54,7 +72,7 @@ class TwinTable extends Table {
       changes: rules
         .takeDelta(state)
         .take(Infinity)
-        .map((change) => JSON.stringify('record' in change ? [change.kind, withNewFields(change.record)] : change))
+        .map((change) => JSON.stringify('record' in change ? [change.kind, asCurrent(change.record)] : change))
         .sort(),
     })
     const effects = effectsOf(ours, this.state)
@@ -64,9 +82,12 @@ class TwinTable extends Table {
 
   /** One of the tables loads a snapshot of the other, and they take turns. */
   restore(): void {
-    const snapshotOf = (state: LockState) => shuffled([...toRecords(state)].map(withNewFields), this.#restores)
-    if (++this.#restores % 2 === 0) this.#twin = this.#theirs.fromRecords(snapshotOf(this.state), this.state.limits)
-    else this.state = fromRecords(snapshotOf(this.#twin), this.state.limits)
+    const recordOf: typeof liveRecord = (live) => liveRecord(asCurrent(live))
+    const snapshotOf = (state: LockState) => shuffled([...toRecords(state, recordOf)].map(asCurrent), this.#restores)
+    const { limits } = this.state
+    if (++this.#restores % 2 === 0)
+      this.#twin = this.#theirs.fromRecords(snapshotOf(this.state).map(asReleased), limits)
+    else this.state = fromRecords(snapshotOf(this.#twin), limits)
   }
 }
 

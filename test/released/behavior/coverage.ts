@@ -6,12 +6,14 @@ import { fileOf } from '../builds.ts'
 import type { Build } from '../builds.ts'
 import { commandNames } from '../surface.ts'
 import { isSuccess, readRecording, scenarios } from './recordings.ts'
+import { removedCommands } from '../removed-names.ts'
 
 export async function uncoveredNames(release: Build): Promise<readonly string[]> {
   const results = scenarios.flatMap((scenario) => [...readRecording(scenario)])
   const steps = results.filter(([, result]) => isSuccess(result)).map(([step]) => step)
   const commands = (await commandNames(release)).flatMap((name) => /^command (.*)(?<! help)$/.exec(name)?.[1] ?? [])
-  return [...commands, ...(await routesOf(release))].filter((name) => {
+  const kept = commands.filter((command) => !removedCommands.some((name) => command === `holdfast ${name}`))
+  return [...kept, ...(await routesOf(release))].filter((name) => {
     const pattern = new RegExp(`${name.replaceAll(/\{\w+\}/g, '[^/ ]+')}([ ?]|$)`)
     return !steps.some((step) => pattern.test(step))
   })
