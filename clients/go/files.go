@@ -60,7 +60,8 @@ func (s *source) read() error {
 	} else if err != nil {
 		return fmt.Errorf("invalid %s: %w", s.option, err)
 	}
-	if !utf8.Valid(data) {
+	// UTF-16 without a byte order mark can be valid UTF-8, but has NUL bytes.
+	if !utf8.Valid(data) || slices.Contains(data, 0) {
 		return s.invalid("it is not valid UTF-8: save it as UTF-8 text, not as UTF-16, Latin-1 or a binary format")
 	}
 	s.text = strings.TrimPrefix(string(data), "\ufeff")

@@ -7,8 +7,9 @@ export const notUtf8 = 'is not valid UTF-8: save it as UTF-8 text, not as UTF-16
 
 const decoder = new TextDecoder('utf-8', { fatal: true })
 
-/** Drops a byte order mark at the start. Returns null if the bytes are not UTF-8. */
+/** Drops a byte order mark at the start. Returns null unless the bytes are UTF-8 without NUL, which UTF-16 has. */
 export function decodeUtf8(bytes: Uint8Array): string | null {
+  if (bytes.includes(0)) return null
   try {
     return decoder.decode(bytes)
   } catch {

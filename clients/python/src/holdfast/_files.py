@@ -3,6 +3,7 @@
 While a file is missing or invalid, the last good value stays in use, with one warning.
 """
 
+import contextlib
 import os
 import re
 from collections.abc import Callable
@@ -53,14 +54,12 @@ class Source:
 
     @property
     def text(self) -> str:
-        """Raises ValueError unless the content is UTF-8."""
-        try:
-            return self.content.decode("utf-8-sig")
-        except UnicodeDecodeError:
-            # The original error holds the content.
-            raise ValueError(
-                f"{self} is not valid UTF-8: save it as UTF-8 text, not as UTF-16, Latin-1 or a binary format"
-            ) from None
+        """Raises ValueError unless the content is UTF-8 without NUL, which UTF-16 has."""
+        # A `UnicodeDecodeError` holds the content.
+        with contextlib.suppress(UnicodeDecodeError):
+            if b"\0" not in self.content:
+                return self.content.decode("utf-8-sig")
+        raise ValueError(f"{self} is not valid UTF-8: save it as UTF-8 text, not as UTF-16, Latin-1 or a binary format")
 
     def __str__(self) -> str:
         return self.description

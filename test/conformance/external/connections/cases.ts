@@ -150,6 +150,10 @@ const files: Cases = {
     await scene.fails(variableOf('CA'), /\/ca\b/, /certificate 2/)
     assert.equal(scene.gateway.connections, 0, 'the client started')
   }),
+  async 'rejects a CA file to which PowerShell has appended UTF-16'(scene, { ca, otherCa }) {
+    scene.write('CA', Buffer.concat([Buffer.from(ca), Buffer.from(otherCa, 'utf16le')]))
+    await scene.fails(variableOf('CA'), /UTF-16/)
+  },
   async 'rejects a CA file in DER'(scene, { ca }) {
     scene.write('CA', new X509Certificate(ca).raw)
     await scene.fails(variableOf('CA'), /binary format/)

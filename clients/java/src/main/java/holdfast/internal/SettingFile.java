@@ -48,7 +48,12 @@ final class SettingFile {
 
   private String load() {
     try {
-      return Files.readString(path).replaceFirst("^\uFEFF", "");
+      String text = Files.readString(path);
+      // UTF-16 without a byte order mark can be valid UTF-8, but has NUL bytes.
+      if (text.contains("\0")) {
+        throw new CharacterCodingException();
+      }
+      return text.replaceFirst("^\uFEFF", "");
     } catch (CharacterCodingException e) {
       throw invalid(
           "it is not valid UTF-8: save it as UTF-8 text, not as UTF-16, Latin-1 or a binary format");
