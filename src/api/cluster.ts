@@ -188,15 +188,13 @@ export const ClusterView = Type.Object({
     Type.Object(
       {
         remainingMs: count('time until all locks are granted; it passes only while the cluster has a leader'),
-        allLocksMs: Type.Optional(count('the part of that time during which no lock is granted')),
-        scopes: Type.Optional(
-          Type.Array(
-            Type.Object({
-              scope: Type.String({ description: 'a lock name, or a prefix that ends in `/` or `*`' }),
-              remainingMs: count('time until these locks are granted'),
-            }),
-            { description: 'the locks that stay in quarantine for longer, as far as the caller may read them' },
-          ),
+        allLocksMs: count('the part of that time during which no lock is granted'),
+        scopes: Type.Array(
+          Type.Object({
+            scope: Type.String({ description: 'a lock name, or a prefix that ends in `/` or `*`' }),
+            remainingMs: count('time until these locks are granted'),
+          }),
+          { description: 'the locks that stay in quarantine for longer, as far as the caller may read them' },
         ),
       },
       {

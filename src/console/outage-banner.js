@@ -31,7 +31,7 @@ function noLeaderNotice(cluster) {
 function quarantineNotice(cluster) {
   const quarantine = cluster?.quarantine ?? null
   if (quarantine === null) return null
-  const { remainingMs, allLocksMs = remainingMs, scopes = [] } = quarantine
+  const { remainingMs, allLocksMs, scopes } = quarantine
   const names = scopes.map(({ scope }) => scope).join(', ') || 'some locks'
   const effect =
     allLocksMs > 0

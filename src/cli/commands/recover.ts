@@ -147,7 +147,7 @@ export function addQuarantine(program: Command): void {
   })
 }
 
-type Quarantine = NonNullable<ClusterStatus['quarantine']>
+type Quarantine = Partial<NonNullable<ClusterStatus['quarantine']>> & { readonly remainingMs: number }
 
 function quarantineLines({ remainingMs, allLocksMs = remainingMs, scopes = [] }: Quarantine): readonly string[] {
   if (remainingMs === 0) return ['the cluster is not in quarantine']

@@ -147,7 +147,7 @@ function quarantineRemarks(nodes: readonly NodeStatus[], leader: string | null):
   const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
   const quarantine = (views.find(({ self }) => self === leader) ?? views.find((view) => view.quarantine))?.quarantine
   if (!quarantine) return []
-  const { remainingMs, allLocksMs = remainingMs } = quarantine
+  const { remainingMs, allLocksMs } = quarantine
   return [
     allLocksMs > 0
       ? `the cluster is in quarantine after a recovery, and grants no lock for another ${durationText(allLocksMs)}. See \`holdfast quarantine --help\``

@@ -315,8 +315,8 @@ export const isClusterView = acceptingApiType<Static<typeof api.ClusterView>>()(
     quarantine: orNull(
       shapeOf({
         remainingMs: isCount,
-        allLocksMs: orAbsent(isCount),
-        scopes: orAbsent(listOf(shapeOf({ scope: isString, remainingMs: isCount }))),
+        allLocksMs: isCount,
+        scopes: listOf(shapeOf({ scope: isString, remainingMs: isCount })),
       }),
     ),
     preferredLeaders: listOf(isString),

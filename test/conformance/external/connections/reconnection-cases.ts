@@ -19,7 +19,7 @@ function errorResponse(status: string, type: string, body: string): string {
   return `HTTP/1.1 ${status}\r\n${headers.join('\r\n')}\r\n\r\n${body}`
 }
 
-/** Nodes up to release 1.0.0 write this to a connection that has had no request in its first minute. */
+/** A node writes this to a connection on which no complete request has arrived in time. */
 const nodeTimeout = errorResponse(
   '400 Invalid request',
   'application/problem+json',
