@@ -1,5 +1,5 @@
 // Delivers exchanges to endpoints. Writes to an endpoint share one multiplexed connection, which is opened on demand
-// and reopened after it breaks. If it cannot be opened, because the node is older or a proxy blocks the upgrade, each
+// and reopened after it breaks. If it cannot be opened, for example because a proxy blocks the upgrade, each
 // call uses plain HTTP and the upgrade is retried periodically.
 //
 // An upgrade without a response proves no proxy, because the node or this process may only be slow, and plain HTTP would
