@@ -189,6 +189,10 @@ export const clientMutants: readonly ClientMutant[] = [
     ['if now() >= lock._renew_at:', 'if False:'],
     ['            lock.check()\n            return lock', '            return lock'],
   ),
+  ofExample('rejects a field that it does not expect', 'node of a later release', [
+    'def _extend(self, response):',
+    'def _extend(self, response):\n        assert not any(isinstance(value, list) for value in response.body.values())',
+  ]),
   ofExample('closes a late attempt', 'slow cluster', ['poll + LATE_RESPONSE_TIMEOUT', 'poll + timeout']),
   ofExample(
     'triples its timeout',
