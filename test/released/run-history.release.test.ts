@@ -82,13 +82,13 @@ t.test('a cluster of 1.0.0 with a full history', async (t) => {
   }
   await jobs.complete('migrate', ['schema-1'])
   await jobs.runFrequentJobs(turnoverMinutes)
-  await jobs.complete('daily', ['2026-12-01', '2026-12-02'])
+  const days = ['2026-12-01', '2026-12-02', '2026-12-03', '2026-12-04']
+  await jobs.complete('daily', days.slice(0, 2))
   await evict(t)
 
   // These records precede the cluster version that protects the greatest name.
   await jobs.complete('backfill', ['2026-12-24', '2026-12-01'])
-  const days = ['2026-12-03', '2026-12-04']
-  await jobs.complete('daily', days)
+  await jobs.complete('daily', days.slice(2))
   await t.test('is opened and finalized without losing a run', async (t) => {
     const before = await historyAt(first)
     await cluster.restartAll(current)
