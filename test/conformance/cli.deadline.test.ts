@@ -107,7 +107,8 @@ async function runCell(t: Test, event: Event, [mode, { row, words }]: [string, M
   const proxy = await FaultProxy.to({ host: '127.0.0.1', port: node.place.httpPort })
   t.teardown(() => proxy.close())
   const onTerm = event === 'work hangs' ? '' : '; exit 143'
-  const script = `trap 'echo SIGTERM${onTerm}' TERM; trap 'exit 3' USR2; echo work; while :; do sleep 100 & wait; done`
+  // The failing script ends its child, which would otherwise keep the lock.
+  const script = `trap 'echo SIGTERM${onTerm}' TERM; trap 'kill $!; exit 3' USR2; echo work; while :; do sleep 100 & wait; done`
   const env = { HOLDFAST_ENDPOINTS: proxy.url, HOLDFAST_KEY: event === 'denied' ? deniedKey : key }
   const cli = await startInTurn(() =>
     start(t, [...words(lock), ...(flagsOf[event] ?? []), lock, '--', 'sh', '-c', script], env),
