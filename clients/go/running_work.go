@@ -43,9 +43,14 @@ func (w *runningWork) locks() (held []*Lock) {
 	return held
 }
 
-// locksIn returns those of the locks that belong to the session.
-func (w *runningWork) locksIn(s *Session) []*Lock {
-	return slices.DeleteFunc(w.locks(), func(l *Lock) bool { return l.grant.session != s })
+// locksIn returns the locks, even lost ones, under which the work of a session is running.
+func (w *runningWork) locksIn(s *Session) (locks []*Lock) {
+	for key := range w.calls.Range {
+		if call := key.(*runningCall); call.session == s {
+			locks = append(locks, call.locks...)
+		}
+	}
+	return locks
 }
 
 // await waits until the current work has returned or has lost its locks, or until ctx ends.

@@ -288,6 +288,24 @@ func TestCloseWithinLeavesASessionWithRunningWorkToExpire(t *testing.T) {
 	})
 }
 
+func TestCloseWithinAlsoLimitsTheWaitForWorkThatHasLostItsLock(t *testing.T) {
+	simulateSession(t, func(t *testing.T, f *fakeSession, s *Session) {
+		acquireIn(t, s, "other")
+		_, finish := startWork(t, s, "taken")
+		f.take("taken", "revoked")
+		pass(renewalInterval)
+		closing := inBackground(func() error { return s.CloseWithin(time.Minute) })
+		pass(time.Minute)
+		wantErr(t, s.Err(), ErrClosed)
+		renewals := f.count("renew")
+		pass(time.Minute)
+		wantEqual(t, "renewals", f.count("renew"), renewals)
+		wantEqual(t, "closed under running work", f.state().isClosed, false)
+		wantErr(t, finish(), ErrLost)
+		wantErr(t, <-closing, ErrSessionLost)
+	})
+}
+
 func TestClosingASessionFromItsWorkOrACallbackDoesNotWait(t *testing.T) {
 	simulateSession(t, func(t *testing.T, f *fakeSession, s *Session) {
 		wantErr(t, s.WithLock(t.Context(), "lock", func(context.Context, *Lock) error {
