@@ -83,7 +83,18 @@ type lockPage struct {
 	QueueLength       int
 	WaitingForSeveral []Waiter
 	SeveralCount      int
-	Cursor            string
+	Cursor            cursor
+}
+
+// A cursor is null on the last page. Nodes that cannot list a lock in pages omit it.
+type cursor struct {
+	isPresent bool
+	next      string
+}
+
+func (c *cursor) UnmarshalJSON(data []byte) error {
+	c.isPresent = true
+	return json.Unmarshal(data, &c.next)
 }
 
 // holders leaves out a cooldown, which the API lists as a holder.
@@ -133,7 +144,7 @@ func (c *Client) inspect(ctx context.Context, name string) (info LockInfo, err e
 			return info, errCannotPage
 		case err != nil:
 			return info, err
-		case isFirst && page.Cursor == "" && page.isTruncated():
+		case isFirst && !page.Cursor.isPresent && page.isTruncated():
 			return info, errCannotPage
 		}
 		if len(page.Holders) > 0 && (!wasShared || page.HolderCount == 0) {
@@ -144,11 +155,11 @@ func (c *Client) inspect(ctx context.Context, name string) (info LockInfo, err e
 		info.Waiters = append(info.Waiters, page.Queue...)
 		info.MultiLockWaiters = append(info.MultiLockWaiters, page.WaitingForSeveral...)
 		info.QueueLength = page.QueueLength
-		if page.Cursor == "" {
+		if page.Cursor.next == "" {
 			info.dropGrantedWaiters()
 			return info, nil
 		}
-		query = "?limit=" + pageMax + "&cursor=" + queryEscape(page.Cursor)
+		query = "?limit=" + pageMax + "&cursor=" + queryEscape(page.Cursor.next)
 	}
 }
 

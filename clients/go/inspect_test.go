@@ -74,6 +74,16 @@ func TestInspectFailsIfANodeCannotListEverything(t *testing.T) {
 	}
 }
 
+// A node counts unclaimed grants beyond the first 100 as holders, but does not list them.
+func TestInspectTrustsANodeThatReportsTheLastPage(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		page := object{"lock": "lock", "holders": entries(1), "holderCount": 50, "cursor": nil}
+		info, err := servePages(f, map[string]object{"lock ": page}).Inspect(t.Context(), "lock")
+		wantErr(t, err, nil)
+		wantEqual(t, "holders and waiters", describeLists(info.Holders, info.Waiters), "[1] []")
+	})
+}
+
 func TestListFollowsTheCursorAndCompletesTheHolders(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		c := servePages(f, map[string]object{

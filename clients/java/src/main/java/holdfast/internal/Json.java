@@ -72,6 +72,11 @@ final class Json {
     return fields.has(name) && !fields.get(name).isJsonNull();
   }
 
+  /** Unlike {@link #has}, this is also true for a field that is null. */
+  boolean hasKey(String name) {
+    return fields.has(name);
+  }
+
   /** Returns a string as it is, and any other value as JSON text. */
   String text(String name) {
     return has(name) ? toText(fields.get(name)) : "";

@@ -62,7 +62,8 @@ final class LockReader {
 
   LockDetails inspect(String name) throws InterruptedException {
     Json page = source.get(page(name, ""));
-    if (!page.has("cursor") && isTruncated(page)) {
+    // The cursor is null on the last page. Nodes that cannot list a lock in pages omit it.
+    if (!page.hasKey("cursor") && isTruncated(page)) {
       throw cannotPage();
     }
     List<Holder> holders = new ArrayList<>(holdersIn(page));

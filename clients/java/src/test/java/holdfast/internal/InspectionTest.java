@@ -109,6 +109,14 @@ class InspectionTest extends NodeFixture {
     assertTrue(failure.getMessage().contains("upgrade every node"));
   }
 
+  /** A node counts unclaimed grants beyond the first 100 as holders, but does not list them. */
+  @Test
+  void nodeThatReportsTheLastPageIsTrusted() throws Exception {
+    LockDetails lock =
+        readerOf("{holders: [{sequence: 1}], holderCount: 50, cursor: null}").inspect(name);
+    assertEquals(List.of(1L), sequences(lock.holders()));
+  }
+
   @Test
   void listFollowsTheCursorPastAnEmptyPage() throws Exception {
     List<LockSummary> locks =
