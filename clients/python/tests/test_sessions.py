@@ -6,6 +6,7 @@ import threading
 import pytest
 
 import holdfast
+from holdfast._states import ProtocolState
 from support.processes import PROGRAMS, run_python
 from support.sessions import TTL, is_open, renew
 from support.waiting import TIMEOUT, in_thread, until
@@ -292,10 +293,28 @@ def test_closing_does_not_hand_over_a_revoked_lock_under_its_work(session, opera
     lock, _ = start_work(session, name, gate)
     operator.send("revoke", name, token=lock.token)
     renew(session, clock)
-    session.close()
+    session.close(0)
     assert len(operator.holders(name)) == 1
     gate.set()
     until(lambda: not is_open(operator, session))
+
+
+@pytest.mark.parametrize("does_work_stop", [True, False])
+def test_closing_gives_work_that_has_lost_its_lock_time_to_stop(session, operator, clock, name, gate, does_work_stop):
+    manual = session.acquire(f"{name}/manual")
+    lock, _ = start_work(session, name, gate)
+    operator.send("revoke", name, token=lock.token)
+    renew(session, clock)
+    closing = in_thread(session.close)
+    until(lambda: session._session.protocol_state is ProtocolState.RELEASING_LOST)
+    assert not operator.is_free(manual.name)
+    assert not closing.done()
+    if does_work_stop:
+        gate.set()
+    else:
+        clock.advance(session._session.timeout + 1)
+    closing.result(TIMEOUT)
+    assert operator.is_free(manual.name) == does_work_stop
 
 
 def test_closing_inside_work_does_not_wait_for_it(session, operator, name):

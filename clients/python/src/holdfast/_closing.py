@@ -135,8 +135,12 @@ class SessionClosing(_BaseClosing):
         session.close_with_locks()
         if self.is_inside_work():
             return
+        grace_until = now() + min(self._limit, self._timeout)
         yield from self._wait_while(self._is_other_work, now() + self._limit)
         self._abandon_other_work()
+        if session.loss is None:
+            # A block that has lost its lock keeps the session's other locks from being released.
+            yield from self._wait_while(_is_in_block, grace_until)
         yield Wait(session, session.has_release_result, session.release_timeout())
         if session.is_alive():
             session.abandon()
@@ -235,6 +239,10 @@ def _is_work_that_can_end(activity: Activity) -> bool:
     if isinstance(holder, asyncio.Task):
         return threading.main_thread().is_alive() or holder.get_loop().is_running()
     return holder is not threading.main_thread() or threading.main_thread().is_alive()
+
+
+def _is_in_block(activity: Activity) -> bool:
+    return isinstance(activity, Request) and activity.is_in_block()
 
 
 def _is_manual_lock(activity: Activity) -> bool:

@@ -324,11 +324,13 @@ class Request(Activity):
         """Returns what the application has closed, for messages."""
         return "the client"
 
-    def is_working(self) -> bool:
+    def is_in_block(self) -> bool:
         # A task whose event loop has been closed never continues.
         is_stranded = isinstance(self.holder, asyncio.Task) and self.holder.get_loop().is_closed()
-        is_in_block = self.caller_state is CallerState.WORKING and self.holder is not None and not is_stranded
-        return (is_in_block or self.own_work.is_running()) and self._is_valid()
+        return self.caller_state is CallerState.WORKING and self.holder is not None and not is_stranded
+
+    def is_working(self) -> bool:
+        return (self.is_in_block() or self.own_work.is_running()) and self._is_valid()
 
     def is_held_manually(self) -> bool:
         """Whether the lock is from `acquire`. Only its holder knows when the work under it has ended."""

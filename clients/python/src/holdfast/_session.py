@@ -158,6 +158,12 @@ class SessionRequest(Request):
         """Whether ending the session in the cluster could hand a lock over under its work."""
         return any(member.may_be_working() for member in self.activities())
 
+    def has_release_result(self) -> bool:
+        if self.protocol_state is ProtocolState.RELEASING_LOST and self.loss is None:
+            # Only a member is lost, so the caller waits for the release of the others.
+            return self.is_cleaned_up()
+        return super().has_release_result()
+
     def is_cleaned_up(self) -> bool:
         if self.protocol_state is ProtocolState.RELEASING_LOST and not self.is_inherited():
             # The release is worth a short wait, but the work under a lost lock is not.
