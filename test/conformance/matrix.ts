@@ -182,6 +182,12 @@ export const nodeRows = {
     cell('expired', 'onError outcome_unknown', 'resolves'),
     cell('released', 'onError failure', 'rejects failure'),
   ),
+  // The campaign ends with its session.
+  leadInSession: forNode(
+    { ...lead, 'outage longer than the TTL': cell('expired', 'signal lock_lost', 'rejects session_ended') },
+    cell('released', 'onError outcome_unknown', 'resolves'),
+    cell('released', 'onError failure', 'rejects failure'),
+  ),
   schedule: forNode(schedule, cell('released', 'onError outcome_unknown')),
   // The worker keeps the lock, and restarts work that returns.
   partitions: forNode(partitions, cell('kept', 'again')),

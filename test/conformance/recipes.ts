@@ -122,6 +122,12 @@ export const recipes: Readonly<Record<string, Readonly<Record<string, Recipe>>>>
       start: (p) => p.client.lead(p.name, p.work, { ...p.options, onError: p.tell('onError') }),
     },
   },
+  'session.lead': {
+    exclusive: {
+      row: rows.leadInSession,
+      start: inSession((session, p) => session.lead(p.name, p.work, { ...p.options, onError: p.tell('onError') })),
+    },
+  },
   once: inModes<object>({ 'as a standby': {}, 'without waiting': { waitMs: 0 } }, (mode) =>
     running((p) => p.client.once(p.name, 'today', p.work, { ...p.options, ...mode }), true),
   ),
