@@ -18,7 +18,7 @@ export function budgetedPayload(unsent: UnsentBytes, reply: FastifyReply, payloa
   // A buffer is outside the heap, which the lock table needs.
   const body = isText ? Buffer.from(payload) : payload
   const held = unsent.hold(socket, body.length)
-  reply.raw.once('close', held.release)
+  reply.raw.once('close', () => held.release())
   closeIfUnread(reply)
   reply.header('content-length', body.length)
   return Readable.from(piecesOf(body, held), { objectMode: false })
