@@ -52,7 +52,7 @@ def test_every_call_has_the_headers_of_the_option_or_else_of_the_variable(
 def test_invalid_headers_are_rejected_and_no_error_contains_a_value(monkeypatch, headers, message):
     monkeypatch.setenv("HOLDFAST_HEADERS", "secret")
     with pytest.raises((TypeError, ValueError), match=message) as failure:
-        holdfast.Client("localhost:1", key="hf_a", headers=headers)
+        holdfast.Client("localhost:1", key="hf_key", headers=headers)
     assert "secret" not in str(failure.value)
 
 

@@ -121,7 +121,7 @@ t.test('invalid headers are rejected, and no error contains a value', async (t) 
     ['X: secret', /plain object/],
   ]
   for (const [headers, message] of cases) {
-    const options = { endpoints: [url], key: 'hf_a', headers: headers as Record<string, string> }
+    const options = { endpoints: [url], key: 'hf_key', headers: headers as Record<string, string> }
     t.throws(() => new LockClient(options), {
       code: 'invalid_option',
       message: new RegExp(`^(?!.*secret).*${message.source}`, 's'),
