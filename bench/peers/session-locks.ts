@@ -13,6 +13,8 @@ import { installPrograms } from './programs.ts'
 import type { Language } from './programs.ts'
 
 const libraries: readonly Library[] = [
+  { language: 'Node.js', system: 'Holdfast', id: 'holdfast-session', label: '`LockClient` with a session' },
+  { language: 'Node.js', system: 'Holdfast', id: 'holdfast', label: '`LockClient` without a session' },
   { language: 'Python', system: 'Holdfast', id: 'blocking-session', label: '`Client` with a session' },
   { language: 'Python', system: 'Holdfast', id: 'blocking', label: '`Client` without a session' },
   { language: 'Python', system: 'Holdfast', id: 'asyncio-session', label: '`AsyncClient` with a session' },
@@ -49,8 +51,9 @@ export async function measureSessionLocks(settings: Settings, collector: Collect
     try {
       for (const [{ name }, system] of running.systems) {
         const { host, port } = await system.leaderAddress()
+        const address = name === 'Holdfast' ? `http://${host}:${port}` : `${host}:${port}`
         for (const library of wanted.filter((each) => each.language === language && each.system === name))
-          trials.push({ library, driver: new DriverProcess(library, [`${host}:${port}`]) })
+          trials.push({ library, driver: new DriverProcess(library, [address]) })
       }
       await compare(trials, settings, collector)
     } finally {

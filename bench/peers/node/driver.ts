@@ -4,20 +4,38 @@ import { createInterface } from 'node:readline'
 import type * as clientLibrary from '../../../src/client/index.ts'
 import type { DriverLoad, DriverResult } from '../driver-process.ts'
 
-const [moduleUrl = '', _library, ...endpoints] = process.argv.slice(2)
+const longTtlMs = 600_000
+
+const [moduleUrl = '', library, ...endpoints] = process.argv.slice(2)
 const { LockClient }: typeof clientLibrary = await import(moduleUrl)
 const client = new LockClient({ endpoints })
+const session = library === 'holdfast-session' ? await client.session({ ttlMs: longTtlMs }) : null
 
-async function run({ callers, prefix, isContended, seconds }: DriverLoad): Promise<DriverResult> {
+async function pair(name: string): Promise<void> {
+  const lock = await client.acquire(name)
+  await lock.release()
+}
+
+async function holdAndRelease(prefix: string, count: number): Promise<void> {
+  const locks: clientLibrary.ClientLock[] = []
+  for (let number = 0; number < count; number++) {
+    const name = `${prefix}-${number}`
+    locks.push(await (session === null ? client.acquire(name, { ttlMs: longTtlMs }) : session.acquire(name)))
+  }
+  for (const lock of locks) await lock.release()
+}
+
+async function run({ callers, prefix, isContended, locksPerCaller, seconds }: DriverLoad): Promise<DriverResult> {
   const cpuBefore = process.cpuUsage()
   const began = performance.now()
   const latenciesMs: number[] = []
+  const pairsPerTurn = locksPerCaller ?? 1
   const repeat = async (name: string): Promise<void> => {
     do {
       const calledAt = performance.now()
-      const lock = await client.acquire(name)
-      await lock.release()
-      latenciesMs.push(performance.now() - calledAt)
+      await (locksPerCaller === undefined ? pair(name) : holdAndRelease(name, locksPerCaller))
+      const latencyMs = (performance.now() - calledAt) / pairsPerTurn
+      for (let done = 0; done < pairsPerTurn; done++) latenciesMs.push(latencyMs)
     } while (performance.now() < began + seconds * 1000)
   }
   const names = Array.from({ length: callers }, (_, n) => (isContended ? `${prefix}/one` : `${prefix}/client-${n}`))
@@ -27,4 +45,5 @@ async function run({ callers, prefix, isContended, seconds }: DriverLoad): Promi
 }
 
 for await (const line of createInterface(process.stdin)) console.log(JSON.stringify(await run(JSON.parse(line))))
+await session?.close()
 await client.close()
