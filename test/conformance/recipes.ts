@@ -112,6 +112,12 @@ export const recipes: Readonly<Record<string, Readonly<Record<string, Recipe>>>>
       true,
     ),
   ),
+  'session.withLocks': {
+    exclusive: running(
+      inSession((session, p) => session.withLocks(both(p.name), p.work, p.options)),
+      true,
+    ),
+  },
   elect: {
     'with callbacks': electing(rows.elect, false),
     'with an async onElected': electing(rows.electWithWork, true),

@@ -216,6 +216,7 @@ const checkedCalls = {
   'session.withLock': acquireInSession,
   'session.tryAcquire': { ...oneLock, retry: checkRetry } satisfies Checks<InSession<TryAcquireOptions>>,
   'session.acquireAll': multiLock satisfies Checks<InSession<AcquireAllOptions>>,
+  'session.withLocks': multiLock,
   'session.lead': campaign satisfies Checks<InSession<LeadOptions>>,
   'lock.proclaim': call,
   'election.proclaim': call,

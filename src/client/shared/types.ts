@@ -400,6 +400,27 @@ export interface LockSession extends ClientSession {
    */
   withLock<Result>(name: string, work: ClientWork<Result>, options?: InSession<WithLockOptions>): Promise<Result>
   withLock<Result>(name: string, options: InSession<WithLockOptions>, work: ClientWork<Result>): Promise<Result>
+  /** Like `LockClient.withLocks`, but the session keeps the locks alive, and closes as it does for `withLock`. */
+  withLocks<Result, Names extends NameTuple>(
+    names: Names,
+    work: TupleWork<Result, Names>,
+    options?: InSession<AcquireAllOptions>,
+  ): Promise<Result>
+  withLocks<Result, Names extends NameTuple>(
+    names: Names,
+    options: InSession<AcquireAllOptions>,
+    work: TupleWork<Result, Names>,
+  ): Promise<Result>
+  withLocks<Result>(
+    names: readonly string[],
+    work: GroupWork<Result>,
+    options?: InSession<AcquireAllOptions>,
+  ): Promise<Result>
+  withLocks<Result>(
+    names: readonly string[],
+    options: InSession<AcquireAllOptions>,
+    work: GroupWork<Result>,
+  ): Promise<Result>
   /**
    * Like `LockClient.lead`, but the session keeps the leadership alive, and closing the session ends the campaign. If
    * the session is lost, this call rejects with `session_ended` once the work has returned.

@@ -37,6 +37,26 @@ t.test('withLock() holds the lock in the session, and releases only the lock whe
   )
 })
 
+t.test('withLocks() holds a multi-lock in the session, and closing waits for its work', async (t) => {
+  const { client, holders } = await startWorld(t)
+  const session = await client.session()
+  const started = gate()
+  const finished = gate()
+  const result = session.withLocks(['x', 'y'], async ({ tokens: [x, y], signal }) => {
+    started.open()
+    await finished.opened
+    t.match(signal.reason, { code: 'closed' })
+    return x !== y
+  })
+  await started.opened
+  const closing = session.close()
+  for (const name of ['x', 'y']) t.match((await client.inspect(name)).holders, [{ session: session.id }])
+  finished.open()
+  t.equal(await result, true)
+  await closing
+  t.same([await holders('x'), await holders('y')], [[], []])
+})
+
 t.test("the caller's signal asks the work to stop, and does not affect the session", async (t) => {
   const session = await (await startWorld(t)).client.session()
   const abort = new AbortController()

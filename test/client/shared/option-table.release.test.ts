@@ -150,6 +150,7 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
   'session.withLock': async (client, options) => (await client.session()).withLock('x', work, options),
   'session.tryAcquire': async (client, options) => (await client.session()).tryAcquire('x', options),
   'session.acquireAll': async (client, options) => (await client.session()).acquireAll(['x', 'y'], options),
+  'session.withLocks': async (client, options) => (await client.session()).withLocks(['x', 'y'], work, options),
   'session.lead': async (client, options) => {
     let terms = 0
     return (await client.session()).lead('x', () => terms++ > 0 || failing(), options)
@@ -267,6 +268,7 @@ const rejected: Partial<Record<CallName, readonly string[]>> = {
   acquireAll: singleLock,
   withLocks: singleLock,
   'session.acquireAll': singleLock,
+  'session.withLocks': singleLock,
   once: notForRuns,
   // The schedule of this test is a function, which has no time zone.
   schedule: [...notForRuns, 'timeZone'],

@@ -37,6 +37,10 @@ const sessionCallers: Readonly<Record<SessionMethod, Caller<Pick<LockSession, Se
   },
   withLock: (target, holder) =>
     target.withLock(holder.lock(), { ...holder.options(), ...holder.wait(), ...holder.mode() }, holder.work),
+  withLocks: (target, holder) =>
+    target.withLocks(holder.locks(), { ...holder.options(), ...holder.limitedWait() }, ({ locks, signal }) =>
+      holder.hold(locks, { signal }),
+    ),
   lead: (target, holder) =>
     target.lead(
       holder.lock(),
@@ -48,10 +52,6 @@ const sessionCallers: Readonly<Record<SessionMethod, Caller<Pick<LockSession, Se
 export const clientCallers: Readonly<Record<ClientMethod, Caller<LockClient>>> = {
   ...sessionCallers,
   tryWithLock: (client, holder) => client.tryWithLock(holder.lock(), holder.options(), holder.work),
-  withLocks: (client, holder) =>
-    client.withLocks(holder.locks(), { ...holder.options(), ...holder.limitedWait() }, ({ locks, signal }) =>
-      holder.hold(locks, { signal }),
-    ),
   once(client, holder) {
     const run = `run ${holder.random.whole(1, 10)}`
     return client.once(holder.lock(), run, { ...holder.options(), ...holder.wait() }, holder.work)
