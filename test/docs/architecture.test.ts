@@ -1,13 +1,13 @@
-// Checks that the functions in ARCHITECTURE.md's request walkthrough exist in the files that it names.
+// Checks that the functions that ARCHITECTURE.md and CONTRIBUTING.md name exist in the files that they name.
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../support/compiled.ts'
 
-const page = readFileSync(join(root, 'ARCHITECTURE.md'), 'utf8')
+const pages = source('ARCHITECTURE.md') + source('CONTRIBUTING.md')
 
-t.test('every function on the request path exists in the file that ARCHITECTURE.md names', async (t) => {
-  const named = [...page.matchAll(/`(src\/[\w/-]+\.ts)`((?:,? `\w+`)+)/g)].flatMap(([, file = '', names = '']) =>
+t.test('every function that the guides to the source name exists in its file', async (t) => {
+  const named = [...pages.matchAll(/`(src\/[\w/-]+\.ts)`((?:,? `\w+`)+)/g)].flatMap(([, file = '', names = '']) =>
     [...names.matchAll(/\w+/g)].map(([name]) => ({ file, name })),
   )
   t.ok(named.length > 20, 'functions were found')
