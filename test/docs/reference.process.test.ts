@@ -30,7 +30,10 @@ t.test('the HTTP API and metrics pages match running nodes', async (t) => {
     '| `Holdfast-Api` | request |',
     '| `holders` | array of [Holder](#holder) |',
     '| `digest` | object or null |',
-    '| `locks[].token` | integer, required |',
+    '| `locks[].lock` | string, required |',
+    '[Common body fields](#common-body-fields): `locks[].token`.',
+    '| `token` | integer, required |',
+    'Like [Waiter](#waiter), except for the following fields.',
     '423 `lock_held`',
     'HTTP/1.1 423 Locked',
   ])
@@ -49,6 +52,7 @@ t.test('the Node.js API and errors pages match the declarations', async (t) => {
     '#### `TestCluster.start()`',
     /^\| `waitMs\?` \| `number` \| \w+/m,
     '- From [`CallOptions`](#interface-calloptions): `signal`, `timeoutMs`',
+    '- From [`AcquireOptions`](#interface-acquireoptions): every member',
     "type Mode = 'exclusive' | 'permits' | 'shared'",
   ])
   checkPage(t, 'errors.md', errorsPage(declarations), [
@@ -64,6 +68,7 @@ t.test('the CLI and configuration pages match the flags', async (t) => {
     '## holdfast tls cert',
     '| `--endpoints <list>` |',
     '| `--ttl <duration>` |',
+    'These flags work as in [`holdfast run`](#holdfast-run): `--ttl <duration>`',
     'HOLDFAST_TOKEN',
   ])
   checkPage(t, 'configuration.md', configurationPage(), ['| `--peer-ca` | `HOLDFAST_PEER_CA` |'])

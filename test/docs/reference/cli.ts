@@ -25,15 +25,14 @@ Write durations with a unit, such as \`500ms\`, \`3s\`, \`2m\` or \`1h\`.`,
     [...groups].map((group) => {
       const rows = subcommandsOf(program)
         .filter((command) => command.helpGroup() === group)
-        .flatMap(withDescendants)
         .map((command) => [linkTo(command), sentence(program.createHelp().subcommandDescription(command))])
       return table([group.replace(/:$/, '') || 'Command', 'Description'], rows)
     }),
     '## Common flags',
-    `Most commands that contact the cluster have these flags. They read the access key and the CA certificate from
+    `Every command has these flags, unless its section says otherwise. Commands that contact the cluster read the access key and the CA certificate from
 [environment variables](configuration.md#client-environment-variables).`,
     table(['Flag', 'Description'], common),
-    commands.map((command) => formatCommand(command, common)),
+    commands.map((command, index) => formatCommand(command, common, commands.slice(0, index))),
   )
 }
 
@@ -41,7 +40,7 @@ type Row = readonly [term: string, description: string]
 
 const isSameRow = (a: Row) => (b: Row) => a[0] === b[0] && a[1] === b[1]
 
-function formatCommand(command: Command, common: readonly Row[]): string {
+function formatCommand(command: Command, common: readonly Row[], earlier: readonly Command[]): string {
   const help = command.createHelp()
   const heading = `## ${pathOf(command)}`
   const { examples, remarks } = manPage.addedHelp(command)
@@ -52,20 +51,48 @@ function formatCommand(command: Command, common: readonly Row[]): string {
   ]
   const examplesPart = exampleBlock === '' ? [] : ['Examples:', exampleBlock]
   if (command.name() === 'serve')
-    return blocks(heading, summary, '[Configuration](configuration.md) lists its flags.', examplesPart)
-  const options = optionsOf(command)
-  const shared = options.filter((row) => common.some(isSameRow(row)))
+    return blocks(heading, summary, '[Configuration](configuration.md) lists all its flags.', examplesPart)
+  const subcommands = subcommandsOf(command)
+  if (subcommands.length > 0)
+    return blocks(heading, summary, `Commands: ${subcommands.map(linkTo).join(', ')}.`, examplesPart)
+  const options = optionsOf(command).filter((row) => !common.some(isSameRow(row)))
+  const { source, repeated } = repeatedOptions(options, earlier)
   const parameters = help
     .visibleArguments(command)
     .map((one) => [code(one.name()), sentence(help.argumentDescription(one))])
   return blocks(
     heading,
     summary,
-    table(['Argument or flag', 'Description'], [...parameters, ...options.filter((row) => !shared.includes(row))]),
-    shared.length === 0 ? '' : `[Common flags](#common-flags): ${shared.map(([flags]) => flags).join(', ')}.`,
+    table(['Argument or flag', 'Description'], [...parameters, ...options.filter((row) => !repeated.includes(row))]),
+    source === undefined ? '' : `These flags work as in ${linkTo(source)}: ${flagsOf(repeated)}.`,
+    describeMissing(common, command),
     examplesPart,
     codeBlock('text', remarks),
   )
+}
+
+/** Finds the earlier command that describes most of these options in the same words, if it has at least two. */
+function repeatedOptions(
+  options: readonly Row[],
+  earlier: readonly Command[],
+): { readonly source?: Command; readonly repeated: readonly Row[] } {
+  const [best] = earlier
+    .map((source) => ({ source, repeated: options.filter((row) => optionsOf(source).some(isSameRow(row))) }))
+    .filter(({ repeated }) => repeated.length >= 2)
+    .toSorted((a, b) => b.repeated.length - a.repeated.length)
+  return best ?? { repeated: [] }
+}
+
+/** Returns an empty string if the command has all common flags. */
+function describeMissing(common: readonly Row[], command: Command): string {
+  const present = common.filter((row) => optionsOf(command).some(isSameRow(row)))
+  if (present.length === common.length) return ''
+  if (present.length === 0) return 'It has none of the [common flags](#common-flags).'
+  return `Of the [common flags](#common-flags), it has only ${flagsOf(present)}.`
+}
+
+function flagsOf(rows: readonly Row[]): string {
+  return rows.map(([flags]) => flags).join(', ')
 }
 
 function optionsOf(command: Command): readonly Row[] {

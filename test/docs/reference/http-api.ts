@@ -1,6 +1,8 @@
 // Generates http-api.md from the OpenAPI document of a node and from recorded examples.
 import { anchorOf } from '../../support/docs/links.ts'
 import type { Example, Recording } from './http-examples.ts'
+import { CommonFields, fieldTable, Schemas } from './http-fields.ts'
+import type { Field, Schema } from './http-fields.ts'
 import { blocks, code, codeBlock, page, sentence, table } from './markdown.ts'
 
 interface OpenApiDocument {
@@ -38,19 +40,8 @@ interface Response {
   readonly headers?: Readonly<Record<string, { readonly description?: string }>>
 }
 
-interface Schema {
-  readonly $ref?: string
-  readonly type?: string | readonly string[]
-  readonly description?: string
-  readonly properties?: Readonly<Record<string, Schema>>
-  readonly required?: readonly string[]
-  readonly items?: Schema
-  readonly enum?: readonly unknown[]
-  readonly anyOf?: readonly Schema[]
-  readonly minimum?: number
-  readonly maximum?: number
-  readonly default?: unknown
-}
+/** The common fields of each part of an exchange. */
+type Common = Readonly<Record<'query' | 'body' | 'response', CommonFields>>
 
 /** Section titles by tag. Other tags follow, under their own names. */
 const titles: Readonly<Record<string, string>> = {
@@ -81,6 +72,7 @@ export function httpApiPage({ openApi, examples }: Recording): string {
   const sections = [...tags]
     .map((tag) => ({ title: titles[tag] ?? tag, routes: routes.filter((route) => route.tags.includes(tag)) }))
     .filter((section) => section.routes.length > 0)
+  const common = findCommonFields(routes, schemas)
   const examplesOf = (route: Route) => examples.filter((example) => routeOf(example, routes) === route)
   return page(
     'HTTP API reference',
@@ -89,21 +81,21 @@ export function httpApiPage({ openApi, examples }: Recording): string {
 [Writing a client](../guides/writing-a-client.md). Each node serves this reference as an OpenAPI document at \`/openapi.json\`,
 and as an interactive page at \`/docs\`.`,
     '## Routes',
-    table(
-      ['Route', 'Description'],
-      sections.flatMap((section) => section.routes).map((route) => [linkTo(headingOf(route)), sentence(route.summary)]),
-    ),
+    sections.map(({ title, routes }) => `- **${title}:** ${routes.map(headingOf).map(linkTo).join(', ')}`).join('\n'),
     conventions,
     formatHeaders(routes),
+    '## Common fields',
+    'These fields mean the same in many routes. Each route lists those that it has, after a table of its own fields.',
+    Object.values(common).map((fields) => fields.formatSection()),
     sections.map(({ title, routes }) =>
       blocks(
         `## ${title}`,
-        routes.map((route) => formatRoute(route, schemas, examplesOf(route))),
+        routes.map((route) => formatRoute(route, schemas, common, examplesOf(route))),
       ),
     ),
     '## Objects',
     schemas.shared.map((name) =>
-      blocks(`### ${name}`, schemas.fields(document.components.schemas[name] ?? {}, 'response')),
+      blocks(`### ${name}`, fieldTable('field', schemas.fieldsOf(document.components.schemas[name] ?? {}, 'response'))),
     ),
   )
 }
@@ -122,7 +114,7 @@ const conventions = `## Conventions
 - An error response is a [problem object](#problem) with a \`code\` from [Errors](errors.md). Each route lists only its own codes,
   and not these general ones: ${commonErrors.map(code).join(', ')}.
 - Each route names the [permission](../operations/access-control.md) that it needs if the cluster has access control.
-- The examples are real exchanges. They omit the [common headers](#headers), and have fixed values for IDs, dates and log indexes.`
+- The examples are real exchanges. They omit the [common headers](#headers) and the content type of a successful JSON response, and have fixed values for IDs, dates and log indexes.`
 
 function formatHeaders(routes: readonly Route[]): string {
   const sent = routes.flatMap(({ parameters = [] }) => parameters).filter((parameter) => parameter.in === 'header')
@@ -140,16 +132,25 @@ function formatHeaders(routes: readonly Route[]): string {
   )
 }
 
-function formatRoute(route: Route, schemas: Schemas, examples: readonly Example[]): string {
+function findCommonFields(routes: readonly Route[], schemas: Schemas): Common {
+  const queries = routes.map((route) => queryOf(route, schemas))
+  const bodies = routes.map((route) => bodyOf(route, schemas))
+  const responses = routes
+    .flatMap(successesOf)
+    .map(([, response]) => schemaOf(response))
+    .filter((schema) => schemas.linkTo(schema) === undefined)
+    .map((schema) => schemas.splitByBase(schema, 'response').own)
+  return {
+    query: new CommonFields('query parameter', queries),
+    body: new CommonFields('body field', bodies),
+    response: new CommonFields('response field', responses),
+  }
+}
+
+function formatRoute(route: Route, schemas: Schemas, common: Common, examples: readonly Example[]): string {
   if (examples.length === 0) throw new Error(`${headingOf(route)} has no example: add one to http-examples.ts`)
   const permission = route['x-right'] === undefined ? 'Needs no permission.' : `Permission: ${code(route['x-right'])}.`
-  const query = (route.parameters ?? []).filter((parameter) => parameter.in === 'query')
-  const queryRows = query.map(({ name, required, description, schema }) =>
-    schemas.row(name, { ...schema, description: description ?? '' }, required === true ? ', required' : ''),
-  )
-  const body = schemas.fields(route.requestBody?.content['application/json']?.schema ?? {}, 'request')
-  const responses = Object.entries(route.responses)
-  const errors = responses.flatMap(([status, { description = '' }]) =>
+  const errors = Object.entries(route.responses).flatMap(([status, { description = '' }]) =>
     (Number(status) < 400 ? [] : (description.match(/(?<=^`)\w+(?=`)/gm) ?? []))
       .filter((name) => !commonErrors.includes(name))
       .map((name) => `${status} ${code(name)}`),
@@ -157,11 +158,9 @@ function formatRoute(route: Route, schemas: Schemas, examples: readonly Example[
   return blocks(
     `### ${headingOf(route)}`,
     `${sentence(route.summary)} ${permission}`,
-    table(['Query parameter', 'Type', 'Description'], queryRows),
-    body,
-    responses
-      .filter(([status]) => Number(status) < 400)
-      .map(([status, response]) => formatResponse(status, response, schemas)),
+    common.query.formatRoute(queryOf(route, schemas)),
+    common.body.formatRoute(bodyOf(route, schemas)),
+    successesOf(route).map(([status, response]) => formatResponse(status, response, schemas, common.response)),
     errors.length === 0 ? '' : `**Errors:** ${errors.join(', ')}.`,
     examples.map(({ caption, request, response }) =>
       blocks(
@@ -173,81 +172,33 @@ function formatRoute(route: Route, schemas: Schemas, examples: readonly Example[
   )
 }
 
-function formatResponse(status: string, { description, content = {} }: Response, schemas: Schemas): string {
-  const schema = content['application/json']?.schema ?? {}
-  const shared = schemas.sharedNameOf(schema)
-  const heading = `**Response ${status}:** ${sentence(description)}`
-  return shared === undefined
-    ? blocks(heading, schemas.fields(schema, 'response'))
-    : `${heading} See [${shared}](#${anchorOf(shared)}).`
+function formatResponse(status: string, response: Response, schemas: Schemas, common: CommonFields): string {
+  const heading = `**Response ${status}:** ${sentence(response.description)}`
+  const link = schemas.linkTo(schemaOf(response))
+  if (link !== undefined) return `${heading} See ${link}.`
+  const { base, own } = schemas.splitByBase(schemaOf(response), 'response')
+  const inheritance = base === undefined ? '' : ` It is like ${base}, except for the following fields.`
+  return blocks(heading + inheritance, common.formatRoute(own))
 }
 
-/** Formats schemas. An object that several places use gets its own section, and any other is shown where it is used. */
-class Schemas {
-  readonly shared: readonly string[]
-  readonly #byName: Readonly<Record<string, Schema>>
-
-  constructor(document: OpenApiDocument) {
-    const text = JSON.stringify(document)
-    this.#byName = document.components.schemas
-    this.shared = Object.keys(this.#byName)
-      .filter((name) => text.split(`"#/components/schemas/${name}"`).length > 2)
-      .toSorted()
-  }
-
-  sharedNameOf({ $ref }: Schema): string | undefined {
-    return this.shared.find((name) => $ref?.endsWith(`/${name}`))
-  }
-
-  fields(schema: Schema, use: 'request' | 'response'): string {
-    return table([use === 'request' ? 'Body field' : 'Field', 'Type', 'Description'], this.#rows(schema, use, ''))
-  }
-
-  row(name: string, schema: Schema, presence: string): readonly string[] {
-    const { minimum, maximum = Number.MAX_SAFE_INTEGER, description } = schema
-    const range = minimum === undefined || maximum === Number.MAX_SAFE_INTEGER ? '' : `From ${minimum} to ${maximum}.`
-    const byDefault = schema.default === undefined ? '' : `Default: ${code(JSON.stringify(schema.default))}.`
-    return [
-      code(name),
-      this.#typeOf(schema) + presence,
-      [sentence(description), range, byDefault].filter(Boolean).join(' '),
-    ]
-  }
-
-  #rows(schema: Schema, use: 'request' | 'response', prefix: string): (readonly string[])[] {
-    const { properties = {}, required = [] } = this.#resolve(schema)
-    const [ifRequired, ifOptional] = use === 'request' ? [', required', ''] : ['', ', optional']
-    return Object.entries(properties).flatMap(([name, field]) => {
-      const inner = field.items ?? field.anyOf?.[0] ?? field
-      const path = `${prefix}${name}${field.items === undefined ? '' : '[]'}.`
-      return [
-        this.row(
-          prefix + name,
-          use === 'request' ? withoutNull(field) : field,
-          required.includes(name) ? ifRequired : ifOptional,
-        ),
-        ...(this.sharedNameOf(inner) === undefined ? this.#rows(inner, use, path) : []),
-      ]
-    })
-  }
-
-  #typeOf(schema: Schema): string {
-    const shared = this.sharedNameOf(schema)
-    if (shared !== undefined) return `[${shared}](#${anchorOf(shared)})`
-    const { type = 'any', enum: values, anyOf, items } = this.#resolve(schema)
-    if (values !== undefined) return values.map((value) => code(JSON.stringify(value))).join(' or ')
-    if (anyOf !== undefined) return anyOf.map((one) => this.#typeOf(one)).join(' or ')
-    return items === undefined ? [type].flat().join(' or ') : `array of ${this.#typeOf(items)}`
-  }
-
-  #resolve(schema: Schema): Schema {
-    return this.#byName[schema.$ref?.split('/').at(-1) ?? ''] ?? schema
-  }
+function queryOf({ parameters = [] }: Route, schemas: Schemas): readonly Field[] {
+  return parameters
+    .filter((parameter) => parameter.in === 'query')
+    .map(({ name, required, description = '', schema }) =>
+      schemas.field(name, { ...schema, description }, required === true ? ', required' : ''),
+    )
 }
 
-/** The conventions say once that every optional field of a request may be null. */
-function withoutNull(field: Schema): Schema {
-  return typeof field.type === 'object' ? { ...field, type: field.type.filter((type) => type !== 'null') } : field
+function bodyOf({ requestBody }: Route, schemas: Schemas): readonly Field[] {
+  return schemas.fieldsOf(schemaOf(requestBody ?? {}), 'request')
+}
+
+function successesOf({ responses }: Route): readonly (readonly [status: string, response: Response])[] {
+  return Object.entries(responses).filter(([status]) => Number(status) < 400)
+}
+
+function schemaOf({ content }: { readonly content?: Content }): Schema {
+  return content?.['application/json']?.schema ?? {}
 }
 
 /** A literal path wins over a template, as in the router. */

@@ -255,7 +255,9 @@ class Recorder {
   #add(line: Line, caption: string, sent: string, response: Pick<HttpResponse, 'status' | 'headers' | 'text'>): void {
     const { status, headers, text } = response
     const [method = '', path = ''] = line.split(/[ ?]/)
-    const type = headers['content-type'] === undefined ? '' : `\nContent-Type: ${String(headers['content-type'])}`
+    const contentType = String(headers['content-type'] ?? '')
+    const type =
+      contentType === '' || contentType.startsWith('application/json') ? '' : `\nContent-Type: ${contentType}`
     const received = `HTTP/1.1 ${status} ${STATUS_CODES[status]}${type}\n\n${text}`
     const withFixedPorts = this.#cluster.endpoints.reduce(
       (all, url, index) => all.replaceAll(new RegExp(`${url}\\b`, 'g'), `http://127.0.0.1:${7101 + index}`),

@@ -37,51 +37,81 @@ export function nodeApiPage(declarations: Declarations): string {
       `## holdfast/${library}`,
       introductions[library],
       index.join('\n'),
-      sorted.map((one) => formatDeclaration(one, anchors)),
+      sorted.map((one) => formatDeclaration(one, all, anchors)),
     )
   })
   return page(
     'Node.js API reference',
     'the type declarations and doc comments in src',
     `Every export of ${libraries.map((name) => `[\`holdfast/${name}\`](#holdfast${name})`).join(', ')}. Durations are in
-milliseconds. [Errors](errors.md) explains the error codes.`,
+milliseconds. A method that takes both work and options accepts them in either order. [Errors](errors.md) explains the error codes.`,
     sections,
   )
 }
 
-function formatDeclaration(declaration: Declaration, anchors: Anchors): string {
-  const { name, isExported, signatures, members, inherited } = declaration
+function formatDeclaration(declaration: Declaration, all: readonly Declaration[], anchors: Anchors): string {
+  const { name, isExported, signatures, members } = declaration
   const methods = members.filter(({ isMethod }) => isMethod)
-  const sources = [...new Set(inherited.map(({ from }) => from))].map((from) => {
-    const names = inherited.filter((member) => member.from === from).map((member) => code(member.name))
-    return `- From ${linkTo(from, anchors)}: ${names.join(', ')}`
-  })
+  const sources = sourcesOf(declaration, all)
+  const sourceList = [...sources].map(([from, names]) => `- From ${linkTo(from, anchors)}: ${names}`)
+  // A signature such as `interface Pause` says no more than the heading.
+  const telling = signatures.map((one) => (one.text === `interface ${name}` ? { ...one, text: '' } : one))
   const methodIndex = methods.map((method) => `[${code(method.name)}](#${anchorOf(methodHeading(name, method))})`)
   return blocks(
     `### ${headingOf(declaration)}`,
-    formatSignatures(signatures, name, anchors),
+    formatSignatures(telling, [name, ...sources.keys()], anchors),
     isExported ? '' : 'This type is not exported.',
     table(
       ['Property', 'Type', 'Description'],
       members.filter(({ isMethod }) => !isMethod).map((member) => propertyRow(member, anchors)),
     ),
-    sources.join('\n'),
+    sourceList.join('\n'),
     methods.length > 8 ? `Methods: ${methodIndex.join(', ')}` : '',
     methods.map((method) =>
-      blocks(`#### ${methodHeading(name, method)}`, formatSignatures(method.signatures, name, anchors)),
+      blocks(
+        `#### ${methodHeading(name, method)}`,
+        formatSignatures(method.signatures.filter(hasWorkFirst), [name], anchors),
+      ),
     ),
   )
 }
 
-/** Formats the overloads, and links to the types in them. One without a comment joins the block of the previous one. */
-function formatSignatures(signatures: readonly Signature[], owner: string, anchors: Anchors): string {
+/** The inherited members as text, by the type that documents them. */
+function sourcesOf(declaration: Declaration, all: readonly Declaration[]): ReadonlyMap<string, string> {
+  const { inherited, signatures } = declaration
+  const sources = [...new Set(inherited.map(({ from }) => from))]
+  const named = signatures.flatMap(({ text }) => text.split(/\W+/)).filter((name) => name !== declaration.name)
+  const base = all.find(
+    (one) => named.includes(one.name) && keyOf([...one.members, ...one.inherited]) === keyOf(inherited),
+  )
+  if (base !== undefined && sources.length > 1) return new Map([[base.name, 'every member']])
+  return new Map(
+    sources.map((source) => {
+      const names = inherited.filter(({ from }) => from === source).map(({ name }) => code(name))
+      return [source, names.join(', ')]
+    }),
+  )
+}
+
+function keyOf(members: readonly { readonly name: string }[]): string {
+  return members
+    .map(({ name }) => name)
+    .toSorted()
+    .join()
+}
+
+/**
+ * Formats the overloads, and links to the types in them, except those in `linked`. An overload without a comment joins
+ * the block of the previous one.
+ */
+function formatSignatures(signatures: readonly Signature[], linked: readonly string[], anchors: Anchors): string {
   const groups: { texts: string[]; comment: string }[] = []
   for (const { text, comment } of signatures) {
     const previous = groups.at(-1)
     if (previous !== undefined && comment === '') previous.texts.push(formatCode(text))
     else groups.push({ texts: [formatCode(text)], comment })
   }
-  const types = namesIn(signatures.map(({ text }) => text).join('\n'), anchors).filter((name) => name !== owner)
+  const types = namesIn(signatures.map(({ text }) => text).join('\n'), anchors).filter((name) => !linked.includes(name))
   return blocks(
     groups.flatMap(({ texts, comment }) => [codeBlock('ts', [...new Set(texts)].join('\n')), formatComment(comment)]),
     types.length === 0 ? '' : `See ${types.map((name) => linkTo(name, anchors)).join(', ')}.`,
@@ -104,6 +134,11 @@ function propertyRow({ name, signatures: [signature] }: Member, anchors: Anchors
     linked === undefined ? code(type) : `[${code(type)}](#${anchors.get(linked)})`,
     [formatComment(comment), ...nested].join(' ').trim(),
   ]
+}
+
+/** The introduction says once that the options may also precede the work. */
+function hasWorkFirst({ text }: Signature): boolean {
+  return !/\boptions: .*, work: /.test(text)
 }
 
 /** Converts a doc comment, whose text is Markdown, and its tags. */
