@@ -11,7 +11,7 @@
 //   --from FILE          show saved results instead of measuring
 //   --saved              with publish, use the results of its last run instead of measuring
 //   --build DIR          also measure the built checkout in DIR (publish and its sections, redis, waiting,
-//                        allocations, eviction, everyday, throughput, restart); repeatable
+//                        allocations, functions, eviction, everyday, throughput, restart); repeatable
 //
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -21,6 +21,7 @@ import { measureBounds } from './bounds.ts'
 import { buildIn, thisBuild } from './builds.ts'
 import { measureEviction } from './eviction.ts'
 import { measureFailover } from './failover.ts'
+import { measureFunctions } from './functions.ts'
 import { measureListeners } from './listeners.ts'
 import { measureMillion } from './million.ts'
 import { measurePartitions } from './partitions.ts'
@@ -168,8 +169,14 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   redis: { measure: measureRedisPort, about: 'node-redlock on the Redis port, compared with `LockClient` and Redis' },
   allocations: {
     measure: measureAllocations,
-    about: 'bytes allocated and system calls per pair, which repeat on a busy machine',
-    present: printTable('Process', 'System'),
+    about: 'bytes allocated and system calls per pair; --only acquire or withLock, --list N (the largest sites)',
+    present: printTable('Method', 'Process', 'System'),
+  },
+  functions: {
+    measure: measureFunctions,
+    about: 'the functions that one pair runs; --only acquire or withLock, --list N (the most called)',
+    defaults: { rounds: 1 },
+    present: printTable('Method', 'Process', 'System'),
   },
   waiting: {
     measure: measureWaiting,
@@ -188,6 +195,7 @@ const { values: flags, positionals } = readFlags(
       'cluster-version': text,
       'idle-warm-up': text,
       data: text,
+      list: text,
       only: { type: 'string', default: '' },
       json: { type: 'string', default: '.bench.json' },
       ...{ compare: text, from: text, keep: text },
@@ -238,6 +246,7 @@ const settings: Settings = {
   rate: numberOf('rate') ?? defaults.rate,
   trials: numberOf('trials') ?? defaults.trials,
   version: numberOf('cluster-version') ?? defaults.version,
+  listed: numberOf('list') ?? 0,
   isWanted: (load) => load.includes(flags.only),
 }
 const earlier = flags.compare === undefined ? null : readReport(flags.compare)

@@ -19,6 +19,8 @@ export interface Settings {
   readonly trials: number
   /** The cluster version whose rules are measured. */
   readonly version: number
+  /** How many of a profile's functions are printed. */
+  readonly listed: number
   /** Whether `--only` selects the load with this name. */
   readonly isWanted: (load: string) => boolean
 }
