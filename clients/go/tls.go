@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -74,6 +75,10 @@ func followClientCertificate(config Config, endpoints []string) (reloader[*tls.C
 		}
 		config.Logger.Warn("holdfast: an environment variable is ignored", "error", err)
 		return nil, nil
+	}
+	// A certificate that was explicitly turned off must not be presented silently.
+	if !hasOption && slices.Contains([]string{"false", "no", "0"}, strings.ToLower(env("HOLDFAST_PRESENT_CLIENT_CERT"))) {
+		return nil, errors.New("HOLDFAST_PRESENT_CLIENT_CERT is no longer supported: to present no certificate, unset HOLDFAST_CLIENT_CERT_FILE")
 	}
 	sources := []source{{option: clientCertOption, path: config.ClientCertFile}}
 	if config.ClientKeyFile != "" {

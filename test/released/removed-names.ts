@@ -11,7 +11,6 @@ export const removedPackageNames: readonly string[] = [
   'flag holdfast elect --every VALUE',
   'flag holdfast watch --interval VALUE',
   'flag holdfast elect --interval VALUE',
-  'variable HOLDFAST_PRESENT_CLIENT_CERT',
   // These were the codes of warnings, which are now errors.
   'variable HOLDFAST_IGNORED_OPTION',
   'variable HOLDFAST_LAZY_RESULT',

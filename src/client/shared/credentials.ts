@@ -219,6 +219,13 @@ function parseKey([source]: Sources): string {
   return key
 }
 
+/** A certificate that was explicitly turned off must not be presented silently. */
+function rejectRemovedSwitch(variables: Variables): void {
+  const name = 'HOLDFAST_PRESENT_CLIENT_CERT'
+  if (['false', 'no', '0'].includes(variables[name]?.trim().toLowerCase() ?? ''))
+    throw invalid(name, 'is no longer supported. To present no certificate, unset HOLDFAST_CLIENT_CERT_FILE')
+}
+
 function clientCertificateSources(
   options: CredentialOptions,
   variables: Variables,
@@ -238,6 +245,7 @@ function clientCertificateSources(
   }
   if (!options.endpoints.some((endpoint) => endpoint.startsWith('https:')))
     return withoutEffect(certificate, 'no endpoint starts with https://')
+  if (!hasOption) rejectRemovedSwitch(variables)
   const source = fileSource(certificate.name, certificate.value)
   if (key === null) return { clientCertificate: [source] }
   // The path may be a misplaced key in base64.

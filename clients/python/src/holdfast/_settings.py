@@ -155,6 +155,12 @@ def _open_client_certificate(
     if all(endpoint.scheme == "http" for endpoint in endpoints):
         report(f"{certificate_option} has no effect, because no endpoint starts with https://")
         return []
+    # A certificate that was explicitly turned off must not be presented silently.
+    if not has_option and (_variable("HOLDFAST_PRESENT_CLIENT_CERT") or "").lower() in ("false", "no", "0"):
+        raise ValueError(
+            "HOLDFAST_PRESENT_CLIENT_CERT is no longer supported: "
+            "to present no certificate, unset HOLDFAST_CLIENT_CERT_FILE"
+        )
     sources = [Source.open(certificate_option, certificate)]
     if key:
         # The path may be a misplaced key in base64.

@@ -297,6 +297,16 @@ const clientCertificates: Cases = {
     scene.useClientCertificate({ ...clients.first, certificate: '' })
     await scene.fails(variableOf('CLIENT_CERT'), /PEM/)
   },
+  async 'does not start with a certificate that the removed switch forbids'(scene, { clients }) {
+    scene.variables['HOLDFAST_PRESENT_CLIENT_CERT'] = 'False'
+    scene.useClientCertificate(clients.first)
+    await rejectsGateway(scene, /HOLDFAST_PRESENT_CLIENT_CERT/)
+  },
+  async 'presents a certificate that the removed switch allows'(scene, { clients }) {
+    scene.variables['HOLDFAST_PRESENT_CLIENT_CERT'] = 'true'
+    scene.useClientCertificate(clients.first)
+    await scene.keepsLock()
+  },
   async 'starts with only a key and no certificate, and warns'(scene, { clients }) {
     scene.write('CLIENT_KEY', clients.first.key)
     await scene.keepsLock()
