@@ -36,6 +36,9 @@ export const CallerView = Type.Object({
     { description: "the caller's permissions on this node; unrestricted unless `mode` is `require`" },
   ),
   limit: orNull(count("the identity's quota of sessions, locks and waiting requests")),
+  isLoaded: Type.Optional(
+    Type.Boolean({ description: 'as in `GET /v1/cluster`; while it is false, `used` and `usage` omit the lock table' }),
+  ),
   used: count("how much of the quota is in use, according to this node's applied state"),
   usage: Type.Array(Usage, { description: 'the resources that the identity uses' }),
 })
@@ -166,8 +169,15 @@ export const ClusterView = Type.Object({
   ),
   appliedIndex: count('last log entry that this node has applied'),
   clusterTimeMs: count('cluster time of the last applied entry'),
-  version: count(
-    'the cluster version, which determines the available features; it increases after all members are upgraded',
+  isLoaded: Type.Optional(
+    Type.Boolean({
+      description:
+        "false from the node's start until it has applied its log again, which needs a leader. Meanwhile `version`, " +
+        '`totals` and `memory` are absent, and `upgrade` and `quarantine` are unknown. Absent before release 2.0.0',
+    }),
+  ),
+  version: Type.Optional(
+    count('the cluster version, which determines the available features; it increases after all members are upgraded'),
   ),
   upgrade: orNull(
     Type.Object(
@@ -207,18 +217,22 @@ export const ClusterView = Type.Object({
   configErrors: Type.Array(ConfigError, {
     description: 'configuration that this node could not reload, so that the previous content is still in use',
   }),
-  totals: Type.Object(
-    {
-      sessions: count('open sessions'),
-      held: count('requests that hold a lock'),
-      waiting: count('requests that wait for a lock'),
-    },
-    { description: "counts in this node's applied state; they may include a few items that have just ended" },
+  totals: Type.Optional(
+    Type.Object(
+      {
+        sessions: count('open sessions'),
+        held: count('requests that hold a lock'),
+        waiting: count('requests that wait for a lock'),
+      },
+      { description: "counts in this node's applied state; they may include a few items that have just ended" },
+    ),
   ),
-  memory: Type.Object({
-    usedBytes: count('memory accounted to locks and sessions'),
-    limitBytes: orNull(count('the smallest `memoryBytes` of all members; above it, new work is rejected')),
-  }),
+  memory: Type.Optional(
+    Type.Object({
+      usedBytes: count('memory accounted to locks and sessions'),
+      limitBytes: orNull(count('the smallest `memoryBytes` of all members; above it, new work is rejected')),
+    }),
+  ),
   nearLimits: Type.Array(
     Type.Object({
       limit: Type.String({ description: 'the name of the limit, as in `quota_exceeded` and in the metrics' }),

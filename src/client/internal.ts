@@ -19,7 +19,17 @@ export type {
   SessionPage,
   SessionStatus,
 } from './calls/responses.ts'
-export { acceptingApiType, isCount, isRecord, isString, listOf, orAbsent, orNull, shapeOf } from './calls/shapes.ts'
+export {
+  acceptingApiType,
+  isBoolean,
+  isCount,
+  isRecord,
+  isString,
+  listOf,
+  orAbsent,
+  orNull,
+  shapeOf,
+} from './calls/shapes.ts'
 export type { Checked } from './calls/shapes.ts'
 export { isLackOfPages, lacksHolders } from './calls/whole-lock.ts'
 export type { WholeLock } from './calls/whole-lock.ts'

@@ -41,7 +41,7 @@ export function ClusterPage({ cluster: live, caller }) {
         ${cluster.access.mode !== 'open' && html`<${Quotas} />`}
         <${Totals} ...${cluster} />
         <${Card} title="Most contended locks" note=${html`<a href=${contendedLink}>View all</a>`}>
-          ${cluster.totals.waiting === 0 ? empty(noWaiters) : html`<${ContendedLocks} />`}
+          ${cluster.totals?.waiting === 0 ? empty(noWaiters) : html`<${ContendedLocks} />`}
         <//>
         ${definitionList({
           'Preferred leaders': cluster.preferredLeaders?.join(', ') || null,
@@ -75,7 +75,10 @@ function faultTolerance(cluster) {
 }
 
 /** @param {Cluster} cluster */
-function Totals({ totals: { held, waiting, sessions }, memory: { usedBytes, limitBytes } }) {
+function Totals({ totals, memory }) {
+  if (totals === undefined || memory === undefined) return null
+  const { held, waiting, sessions } = totals
+  const { usedBytes, limitBytes } = memory
   return html`<div class="totals">
     <a class="card" href="#/locks">Holders <b>${number(held)}</b></a>
     <a class="card" href=${contendedLink}>Waiters <b>${number(waiting)}</b></a>
@@ -149,7 +152,7 @@ function warnings(cluster) {
     if (slowness) all.push(`${id} is slower than the other members (cause: ${slowness}).`)
     if (reachable && lag > severeLagEntries) all.push(`${id} is ${number(lag)} log entries behind the leader.`)
   }
-  if (memory.limitBytes !== null && memory.usedBytes > 0.9 * memory.limitBytes)
+  if (memory !== undefined && memory.limitBytes !== null && memory.usedBytes > 0.9 * memory.limitBytes)
     all.push('Memory use is above 90% of the limit. At the limit, the cluster rejects new locks and sessions.')
   if (digest !== null && digest.differences > 0)
     all.push(

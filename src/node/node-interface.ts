@@ -6,7 +6,10 @@ import type { Operators } from './operators/operators.ts'
 import type { Replica } from './replica.ts'
 
 export type ServedOperators = Pick<Operators, 'transfer' | 'replace' | 'changeMembers' | 'finalize' | 'statuses'>
-type ServedFitness = Pick<Fitness, 'canStartRequests' | 'whyNoRequests' | 'canServeClients' | 'obstacle'>
+type ServedFitness = Pick<
+  Fitness,
+  'hasCaughtUp' | 'canStartRequests' | 'whyNoRequests' | 'canServeClients' | 'obstacle'
+>
 
 export type ServedReplica = Pick<
   Replica,

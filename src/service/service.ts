@@ -22,7 +22,7 @@ import { Quotas } from './auth/quotas.ts'
 import { afterRealTime, Reauthorizer } from './auth/reauthorizer.ts'
 import type { After } from './auth/reauthorizer.ts'
 import { CommandCall } from './command-call.ts'
-import { whyNotReady } from './core/node-status.ts'
+import { loadedTable, whyNotReady } from './core/node-status.ts'
 import { Reads } from './core/reads.ts'
 import type { View } from './core/reads.ts'
 import { NotReady, ProblemError, shorten } from './core/rejections.ts'
@@ -261,10 +261,9 @@ export class Service implements Backend {
   readonly #unstarted = (): Meter => this.metrics.meter('unread')
 
   #limitSources(): LimitSources {
-    const { replica, space } = this.node
-    const table = replica?.hasState === true ? replica.table : null
+    const table = loadedTable(this.node)
     const { authorizer, quotas, connections } = this
-    return { table, access: authorizer.access, pools: quotas.pools, connections, disk: space.disk }
+    return { table, access: authorizer.access, pools: quotas.pools, connections, disk: this.node.space.disk }
   }
 
   #followIdentities(options: ServiceOptions, outages: IssuerOutages): void {

@@ -89,7 +89,8 @@ async function save(
 
 async function download(cluster: Cluster, file: FileHandle, flags: BackupFlags): Promise<void> {
   await requireOneCluster(cluster)
-  const stream = await cluster.operations.backup({ isStale: flags.stale }).catch(suggestStaleFlag)
+  const started = cluster.operations.backup({ isStale: flags.stale })
+  const stream = await (flags.stale ? started : started.catch(suggestStaleFlag))
   await copy(stream, file, flags.timeout)
 }
 

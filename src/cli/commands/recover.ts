@@ -11,7 +11,7 @@ import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
 import { duration, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
-import { requireLeader, requireOneCluster } from '../common/nodes.ts'
+import { bestInformed, requireLeader, requireOneCluster } from '../common/nodes.ts'
 import { failWithoutServer, ifInstalled, rethrowAsFileFailure } from '../common/offline.ts'
 import { durationText } from '../output/durations.ts'
 import { Output } from '../output/output.ts'
@@ -161,8 +161,10 @@ function quarantineLines({ remainingMs, allLocksMs = remainingMs, scopes = [] }:
 }
 
 async function readQuarantine(cluster: Cluster): Promise<Quarantine> {
-  await requireLeader(cluster)
-  return (await cluster.operations.cluster()).quarantine ?? { remainingMs: 0 }
+  const view = bestInformed(await requireLeader(cluster))?.view ?? (await cluster.operations.cluster())
+  if (view.isLoaded === false)
+    throw new Failure('unreachable', `${printable(view.self)} has not loaded its data yet. Retry when it is ready`)
+  return view.quarantine ?? { remainingMs: 0 }
 }
 
 async function shorten(cluster: Cluster, remainingMs: number): Promise<Quarantine> {

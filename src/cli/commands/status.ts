@@ -69,6 +69,7 @@ export function addStatus(program: Command): void {
     if (leader !== null && isInconsistent) throw new Failure('misconfigured', notTheSame)
     if (leader !== null) return
     checkAdmitted(nodes)
+    for (const remark of notLoadedRemarks(nodes)) output.remark(remark)
     for (const remark of notJoinedReasons.flat()) output.remark(remark)
     throw new Failure('unreachable', whyNoLeader(nodes))
   })
@@ -93,6 +94,13 @@ async function whyNotJoined(environment: Environment, node: NodeStatus, timeoutM
   return isString(detail) ? [printable(`${node.view.self}: ${detail}`)] : []
 }
 
+function notLoadedRemarks(nodes: readonly NodeStatus[]): readonly string[] {
+  const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))
+  return views
+    .filter(({ isLoaded }) => isLoaded === false)
+    .map(({ self }) => printable(`${self} has not loaded its data yet, and does so when the cluster has a leader`))
+}
+
 function statusLines(nodes: readonly NodeStatus[]): readonly string[] {
   const rows = nodeRows(nodes).map((row, index) => [...row, memoryText(nodes[index])])
   const header = [...nodeHeader, 'MEMORY']
@@ -105,6 +113,7 @@ function statusLines(nodes: readonly NodeStatus[]): readonly string[] {
 
 function memoryText(node: NodeStatus | undefined): string | null {
   if (node?.kind !== 'answered') return null
+  if (node.view.memory === undefined) return 'not loaded'
   const { usedBytes, limitBytes } = node.view.memory
   return limitBytes === null ? bytesText(usedBytes) : `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`
 }
@@ -169,8 +178,8 @@ function pauseRemarks(pauses: readonly Pause[] | undefined, leader: string | nul
  */
 function upgradeRemark(nodes: readonly NodeStatus[]): string | null {
   const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
-  // Use the highest version, because a restarted node reports an older one until it learns the leader's commit index.
-  const reached = Math.max(...views.map(({ version }) => version))
+  // Use the highest version, because a node may not have applied the upgrade yet.
+  const reached = Math.max(...views.flatMap(({ version }) => version ?? []))
   const upgrades = views.flatMap(({ leader, upgrade }) =>
     leader !== null && upgrade && upgrade.to > reached ? [upgrade] : [],
   )

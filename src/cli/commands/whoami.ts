@@ -2,7 +2,16 @@
 import type { Command } from 'commander'
 import type { Static } from 'typebox'
 import { permissionNames } from '../../access/permissions.ts'
-import { acceptingApiType, isCount, isString, listOf, orAbsent, orNull, shapeOf } from '../../client/internal.ts'
+import {
+  acceptingApiType,
+  isBoolean,
+  isCount,
+  isString,
+  listOf,
+  orAbsent,
+  orNull,
+  shapeOf,
+} from '../../client/internal.ts'
 import type { Checked } from '../../client/internal.ts'
 import type { CallerView } from '../../api/index.ts'
 import { withCluster } from '../common/connection.ts'
@@ -16,6 +25,7 @@ const isCallerView = acceptingApiType<Static<typeof CallerView>>()(
     identity: orNull(isString),
     rights: shapeOf({ read: scopes, hold: scopes, operate: scopes, administer: scopes }),
     limit: orNull(isCount),
+    isLoaded: orAbsent(isBoolean),
     used: isCount,
     usage: orAbsent(listOf(shapeOf({ resource: isString, used: isCount, quota: orNull(isCount) }))),
   }),
@@ -33,12 +43,13 @@ export function addWhoami(program: Command): void {
   })
 }
 
-function linesOf({ mode, identity, rights, limit, used, usage = [] }: Checked<typeof isCallerView>): readonly string[] {
+function linesOf(caller: Checked<typeof isCallerView>): readonly string[] {
+  const { mode, identity, rights, limit, isLoaded = true, used, usage = [] } = caller
   if (mode === 'open') return ['anonymous: access control is disabled on this node, so all requests are allowed']
-  const who =
-    identity === null
-      ? 'anonymous: no access key was provided'
-      : `${identity}, using ${used} of ${limit} sessions, locks and waiting requests`
+  const amount = isLoaded
+    ? `using ${used} of ${limit} sessions, locks and waiting requests`
+    : 'whose usage is unknown, because the node has not loaded its data yet'
+  const who = identity === null ? 'anonymous: no access key was provided' : `${identity}, ${amount}`
   // The first line already shows the records.
   const shares = usage.filter(({ resource }) => resource !== 'records').map(usageLine)
   if (mode === 'report')

@@ -4,6 +4,7 @@ import type * as api from '../../api/index.ts'
 import {
   acceptingApiType,
   checkLockName,
+  isBoolean,
   isCount,
   isHoldfastError,
   isPause,
@@ -20,7 +21,6 @@ import { Failure } from './failures.ts'
 /** The options of a read that only adds a hint, and so must not delay the command for long. */
 export const hint = { timeoutMs: 2000 }
 
-const isBoolean = (value: unknown): value is boolean => typeof value === 'boolean'
 const party = { owner: orNull(isString), session: orNull(isString), identity: orAbsent(isString) }
 const isParty = shapeOf(party)
 const summary = {

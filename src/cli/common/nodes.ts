@@ -178,6 +178,12 @@ const reasons: Readonly<Record<ExchangeError['kind'], string>> = {
   aborted: 'not asked',
 }
 
+/** The leader, or else another node that has loaded its data, preferably one that knows a leader. */
+export function bestInformed(nodes: readonly NodeStatus[]): Extract<NodeStatus, { kind: 'answered' }> | undefined {
+  const loaded = nodes.filter((node) => node.kind === 'answered').filter(({ view }) => view.isLoaded !== false)
+  return loaded.find(({ view }) => view.self === view.leader) ?? loaded.find(knowsLeader) ?? loaded[0]
+}
+
 const hasPauses = shapeOf({ pauses: listOf(isPause) })
 
 /**
@@ -189,8 +195,7 @@ export async function queryPauses(
   nodes: readonly NodeStatus[],
   timeoutMs: number,
 ): Promise<readonly Pause[] | undefined> {
-  const answered = nodes.filter((node) => node.kind === 'answered')
-  const asked = answered.find(({ view }) => view.self === view.leader) ?? answered[0]
+  const asked = bestInformed(nodes)
   if (asked === undefined) return undefined
   const request = { endpoint: asked.url, path: '/v1/pauses?consistency=stale', timeoutMs }
   const body = (await probe(environment, request).catch(() => null))?.body

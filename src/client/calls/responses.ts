@@ -309,9 +309,10 @@ export const isClusterView = acceptingApiType<Static<typeof api.ClusterView>>()(
     commitIndex: isCount,
     appliedIndex: isCount,
     log: shapeOf({ bytes: isCount }),
-    memory: shapeOf({ usedBytes: isCount, limitBytes: orNull(isCount) }),
+    isLoaded: orAbsent(isBoolean),
+    memory: orAbsent(shapeOf({ usedBytes: isCount, limitBytes: orNull(isCount) })),
     nearLimits: listOf(shapeOf({ scope: isString, detail: isString })),
-    version: isCount,
+    version: orAbsent(isCount),
     quarantine: orNull(
       shapeOf({
         remainingMs: isCount,

@@ -12,6 +12,7 @@ import type { TableResource } from '../../lockfsm/views/shares.ts'
 import { callsOpenMax, callsQueuedMax, callsUpkeepMax } from '../../node/calls/calls.ts'
 import { listenersMax } from '../../node/events/feed.ts'
 import type { Log } from '../../telemetry/log.ts'
+import { loadedTable } from '../core/node-status.ts'
 import { Pool } from '../core/pool.ts'
 import type { PoolUser } from '../core/pool.ts'
 import type { ReadResource, Reads } from '../core/reads.ts'
@@ -85,7 +86,7 @@ export class Quotas {
   /** The resources that the identity uses, in the lock table as this node has applied it, and on this node. */
   usageOf(identity: string): readonly ResourceUsage[] {
     const { access, node } = this.#authorizer
-    const table = node.replica?.hasState === true ? node.replica.table : null
+    const table = loadedTable(node)
     const onNode = Object.entries(this.pools).map(
       ([name, pool]) => [name as NodeResource, pool.usageOf(identity)] as const,
     )

@@ -3,6 +3,7 @@ import type { ProblemDetails } from '../../api/problem.ts'
 import type { Shortage } from '../../base/enums.ts'
 import { firstClusterVersion } from '../../base/ids.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
 import { shortageCodes } from '../../node/calls/calls.ts'
 import type { UpgradeBlocker } from '../../node/membership/peer-versions.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
@@ -15,6 +16,21 @@ export function appliedIndex(node: ServedNode): number {
 /** The cluster version that this node has applied. Commands must not use features of a later version. */
 export function clusterVersion(node: ServedNode): ClusterVersion {
   return node.replica?.table.version ?? firstClusterVersion
+}
+
+/**
+ * The lock table, for a report that passes no read barrier. Null until the node has caught up: it starts with its last
+ * checkpoint or an empty table, and only a leader can tell it which entries of its log to apply again (§5.4.2).
+ */
+export function loadedTable({ replica }: ServedNode): LockState | null {
+  return replica?.hasState === true && replica.fitness.hasCaughtUp ? replica.table : null
+}
+
+/** The rejection of a report that needs `loadedTable`. Clients retry it at another node. */
+export function notLoaded(node: ServedNode): ProblemDetails {
+  if (node.replica === null) return noLeader(node)
+  const reason = node.replica.fitness.whyNoRequests() ?? 'this node is catching up'
+  return { code: 'no_leader', detail: `${node.setup.self} has not loaded its data yet: ${reason}` }
 }
 
 /** The leader's address for clients; null if there is no leader, or this node has had no handshake with it yet. */
@@ -71,8 +87,8 @@ function whyNotBootstrapped({ setup: { self, members, join, noBootstrap }, peers
 const lacking: Readonly<Record<Shortage, string>> = { disk: 'disk space', memory: 'memory' }
 
 /** For another member, this is the shortage that it announced last. */
-export function shortageOf({ setup, space, replica }: ServedNode, member: NodeId): Shortage | null {
-  return member === setup.self ? space.shortage : (replica?.table.epochs.get(member)?.shortage ?? null)
+export function shortageOf(node: ServedNode, member: NodeId): Shortage | null {
+  return member === node.setup.self ? node.space.shortage : (loadedTable(node)?.epochs.get(member)?.shortage ?? null)
 }
 
 /** The error that a shortage at `member` causes for clients of this node, or null if there is no shortage. */

@@ -15,7 +15,15 @@ import type { Pacer } from '../../node/host/pacer.ts'
 import type { ServedNode, ServedReplica } from '../../node/node-interface.ts'
 import type { Meter } from '../../telemetry/metrics.ts'
 import type { ResultCode } from '../../telemetry/metrics.ts'
-import { clusterVersion, noLeader, whyNotReady, whyNotServed, whyRejected } from './node-status.ts'
+import {
+  clusterVersion,
+  loadedTable,
+  noLeader,
+  notLoaded,
+  whyNotReady,
+  whyNotServed,
+  whyRejected,
+} from './node-status.ts'
 import { Pool } from './pool.ts'
 import type { PoolUser } from './pool.ts'
 import { NotReady, ProblemError } from './rejections.ts'
@@ -75,6 +83,7 @@ export class Reads {
     const node = this.#node
     const { replica } = node
     const call = new ReadCall(node, responder, read)
+    if (read.stale && loadedTable(node) === null) return call.finish({ problem: notLoaded(node) })
     if (replica?.hasState !== true) return call.finish({ problem: noLeader(node) })
     if (read.stale && !read.isLong) return void call.step()
     const { user } = read

@@ -15,7 +15,7 @@ import type { TransferCall } from '../../node/operators/transfers.ts'
 import type { ServedNode, ServedReplica } from '../../node/node-interface.ts'
 import type { Log } from '../../telemetry/log.ts'
 import { administer } from '../auth/permissions.ts'
-import { noLeader, whyMissing } from '../core/node-status.ts'
+import { loadedTable, noLeader, notLoaded, whyMissing } from '../core/node-status.ts'
 import { ok, RawBody } from '../core/responder.ts'
 import { operation } from './operation.ts'
 import type { Backend, Done } from './operation.ts'
@@ -151,10 +151,18 @@ export const backup = operation({
     }
     const fail = (): void => finish({ problem: noLeader(node) })
     if (replica?.hasState !== true) fail()
-    else if (query.consistency === 'stale') sendBackup(backend, replica, finish)
-    else replica.read({ ready: () => sendBackup(backend, replica, finish), noLeader: fail })
+    else if (query.consistency !== 'stale')
+      replica.read({ ready: () => sendBackup(backend, replica, finish), noLeader: fail })
+    else if (loadedTable(node) === null) finish({ problem: nothingToBackUp(node) })
+    else sendBackup(backend, replica, finish)
   },
 })
+
+/** The backup would pass verification, but lack everything since the node's last checkpoint. */
+function nothingToBackUp(node: ServedNode): ProblemDetails {
+  const { code, detail } = notLoaded(node)
+  return { code, detail: `${detail}. Ask another node, or stop this one and run \`holdfast backup --data DIR\`` }
+}
 
 function withReplica(node: ServedNode, done: Done, run: (replica: ServedReplica) => void): void {
   if (node.replica === null) done({ problem: noLeader(node) })

@@ -5,6 +5,7 @@ import { configErrorsOf } from '../../base/config-source.ts'
 import type { ConfigSourceError } from '../../base/config-source.ts'
 import { firstClusterVersion } from '../../base/ids.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
 import { usedBy } from '../../lockfsm/state/usage.ts'
 import { counts, viewQuarantine } from '../../lockfsm/views/queries.ts'
 import type { ListedMember } from '../../node/membership/roster.ts'
@@ -12,11 +13,20 @@ import type { DetailedStatus, Statuses } from '../../codec/status-frame.ts'
 import type { ServedReplica } from '../../node/node-interface.ts'
 import { jobMetricsText } from '../../telemetry/job-metrics.ts'
 import { partitionMetricsText } from '../../telemetry/partition-metrics.ts'
+import { tableMetricsText } from '../../telemetry/table-metrics.ts'
 import { anonymize, usageMetricsText } from '../../telemetry/usage-metrics.ts'
 import type { AuthContext } from '../auth/authorizer.ts'
 import { closedProblem } from '../auth/enforcement.ts'
 import { unauthenticated } from '../auth/permissions.ts'
-import { appliedIndex, clusterVersion, noLeader, shortageOf, shortageProblem, whyMissing } from '../core/node-status.ts'
+import {
+  appliedIndex,
+  loadedTable,
+  noLeader,
+  notLoaded,
+  shortageOf,
+  shortageProblem,
+  whyMissing,
+} from '../core/node-status.ts'
 import { ok, RawBody } from '../core/responder.ts'
 import { operation } from './operation.ts'
 import type { Backend } from './operation.ts'
@@ -51,14 +61,15 @@ export const readAccess = operation({
       auth.recordDenial(unauthenticated(authentication))
       return done({ problem: unauthenticated(authentication) })
     }
-    const { replica } = backend.node
+    const table = loadedTable(backend.node)
     done(
       ok({
         mode: backend.authorizer.access?.mode ?? 'open',
         identity,
         rights: Object.fromEntries(permissionNames.map((permission) => [permission, permissions.scopes(permission)])),
         limit: authentication.identity?.limit ?? null,
-        used: identity === null || replica === null ? 0 : usedBy(replica.table, identity),
+        isLoaded: table !== null,
+        used: identity === null || table === null ? 0 : usedBy(table, identity),
         usage: identity === null ? [] : backend.quotas.usageOf(identity),
       }),
     )
@@ -70,8 +81,11 @@ export const readUsage = operation({
   requires: { permission: 'read', on: 'someLock' },
   summary: 'Show the usage and the quotas of identities',
   responses: { ok: api.UsageView },
-  run: ({ auth: { identity, permissions }, backend: { quotas } }, done) =>
-    done(ok({ usage: identity === null || permissions.onAll('read') ? quotas.usage() : quotas.usageOf(identity) })),
+  errors: ['no_leader'],
+  run: ({ auth: { identity, permissions }, backend: { node, quotas } }, done) => {
+    if (loadedTable(node) === null) return done({ problem: notLoaded(node) })
+    done(ok({ usage: identity === null || permissions.onAll('read') ? quotas.usage() : quotas.usageOf(identity) }))
+  },
 })
 
 export const health = operation({
@@ -111,10 +125,16 @@ export const metrics = operation({
   run: async ({ auth, backend: { metrics, quotas, node, wallClock } }, done) => {
     const usage = auth.permissions.onAll('read') ? quotas.usage() : anonymize(quotas.usage())
     const isReadable = (lock: string): boolean => auth.permissions.on('read', lock)
-    const table = node.replica?.hasState === true ? node.replica.table : null
-    // Some alerts need all nodes to agree, so a node without a lock table must not report zeros for it.
+    const table = loadedTable(node)
+    // Some alerts need all nodes to agree, so a node that has not loaded its lock table must not report zeros for it.
     const ofTable =
-      table === null ? [] : [jobMetricsText(table, wallClock(), isReadable), partitionMetricsText(table, isReadable)]
+      table === null
+        ? []
+        : [
+            tableMetricsText(table),
+            jobMetricsText(table, wallClock(), isReadable),
+            partitionMetricsText(table, isReadable),
+          ]
     const texts = await Promise.all([metrics.text(), usageMetricsText(usage), ...ofTable])
     done(ok(new RawBody(metrics.contentType, texts.join('\n'))))
   },
@@ -124,7 +144,7 @@ function clusterView(backend: Backend, auth: AuthContext) {
   const { node } = backend
   const { replica, setup } = node
   const leader = replica?.leader ?? null
-  const version = clusterVersion(node)
+  const table = loadedTable(node)
   return {
     clusterId: node.bootstrapRecord?.clusterId ?? null,
     self: setup.self,
@@ -135,15 +155,11 @@ function clusterView(backend: Backend, auth: AuthContext) {
     ...(replica?.core.raft.role.kind === 'follower' && { leaderCommitIndex: replica.core.raft.role.leaderCommit }),
     appliedIndex: appliedIndex(node),
     clusterTimeMs: replica?.clusterTime ?? 0,
-    version,
-    upgrade: upgradeView(backend, version),
-    quarantine:
-      replica?.hasState === true ? viewQuarantine(replica.table, (name) => auth.permissions.on('read', name)) : null,
+    isLoaded: table !== null,
+    ...(table === null ? { upgrade: null, quarantine: null } : tableView(backend, auth, table)),
     preferredLeaders: setup.preferredLeaders ?? [],
     access: { mode: backend.authorizer.access?.mode ?? 'open', digest: backend.authorizer.access?.digest ?? null },
     configErrors: configErrorViews(configErrorsOf(node.configSources()), auth.permissions.onAll('administer')),
-    totals: totalsView(replica),
-    memory: memoryView(replica),
     nearLimits: backend.limits.near({ showsNames: auth.permissions.onAll('read') }),
     log: logView(replica),
     digest: digestView(replica),
@@ -198,22 +214,22 @@ function memberView({ node }: Backend, { id, diskId, address, isLearner }: Liste
     incarnation: diskId,
     reachable,
     program: node.peerVersions.releaseOf(id)?.release ?? null,
-    memoryBytes: replica?.table.epochs.get(id)?.memoryBytes ?? null,
+    memoryBytes: loadedTable(node)?.epochs.get(id)?.memoryBytes ?? null,
     shortOf: shortageOf(node, id),
     slowness: replica?.health.causeOf(id) ?? undefined,
     matchIndex: replica === null ? null : matchIndex(replica, id),
   }
 }
 
-function totalsView(replica: ServedReplica | null) {
-  if (replica?.hasState !== true) return { sessions: 0, held: 0, waiting: 0 }
-  const { sessions, held, waiting } = counts(replica.table)
-  return { sessions, held, waiting }
-}
-
-function memoryView(replica: ServedReplica | null): { usedBytes: number; limitBytes: number | null } {
-  if (replica?.hasState !== true) return { usedBytes: 0, limitBytes: null }
-  return { usedBytes: counts(replica.table).bytes, limitBytes: replica.table.memoryLimit }
+function tableView(backend: Backend, auth: AuthContext, table: LockState) {
+  const { sessions, held, waiting, bytes } = counts(table)
+  return {
+    version: table.version,
+    upgrade: upgradeView(backend, table.version),
+    quarantine: viewQuarantine(table, (name) => auth.permissions.on('read', name)),
+    totals: { sessions, held, waiting },
+    memory: { usedBytes: bytes, limitBytes: table.memoryLimit },
+  }
 }
 
 function logView(replica: ServedReplica | null) {
@@ -248,8 +264,7 @@ function upgradeView({ node }: Backend, current: ClusterVersion) {
   const { peerVersions } = node
   const { self } = node.setup
   const to = peerVersions.releaseOf(self)?.maxVersion ?? firstClusterVersion
-  // A node whose state is not loaded does not know the cluster version.
-  if (to <= current || node.replica?.hasState !== true) return null
+  if (to <= current) return null
   const missing = peerVersions.upgradeBlocker(current, [])
   return { to, finalizedInMs: peerVersions.dueInMs(current), waitingFor: missing === null ? null : whyMissing(missing) }
 }

@@ -47,7 +47,8 @@ export function metricsPage(scrapes: readonly string[]): string {
     'Metrics reference',
     'the /metrics output of running nodes',
     `Every node exports these metrics at \`GET /metrics\`, in the Prometheus text format. See
-[Monitoring](../operations/monitoring.md) for alerts and a dashboard.`,
+[Monitoring](../operations/monitoring.md) for alerts and a dashboard. After a start, a node omits the metrics of locks, sessions
+and jobs until it has loaded its data, which needs a leader.`,
     table(['Metric', 'Type', 'Labels', 'Description'], rows),
     `A histogram has the series \`_bucket\`, \`_sum\` and \`_count\`. Metrics with the label \`port\` exist only on a node with TLS, and
 \`holdfast_redis_*\` only on one with \`--redis\`. A node also exports the standard \`process_*\` and \`nodejs_*\` metrics of

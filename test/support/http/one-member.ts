@@ -48,6 +48,7 @@ export async function startOneMember(limits: Partial<Limits> = {}, given: Partia
   node.start()
   while (
     node.replica?.fitness.canStartRequests !== true ||
+    !node.replica.fitness.hasCaughtUp ||
     node.replica.table.version < node.setup.releaseInfo.maxVersion
   )
     await new Promise((resolve) => setTimeout(resolve, 5))
@@ -182,7 +183,13 @@ export async function serveReplica(
       ...double,
     },
     hasState: true,
-    fitness: { canStartRequests: true, whyNoRequests: () => null, canServeClients: true, obstacle: () => null },
+    fitness: {
+      hasCaughtUp: true,
+      canStartRequests: true,
+      whyNoRequests: () => null,
+      canServeClients: true,
+      obstacle: () => null,
+    },
     ...double,
   }
   await new Promise<void>((resolve) => node.stop(resolve))
