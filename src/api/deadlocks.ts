@@ -1,11 +1,22 @@
 // Schemas for suspected deadlocks.
 import { deadlockLimits } from '../lockfsm/views/deadlocks.ts'
-import { AppliedIndex, Identity, SessionId, Token } from './fields.ts'
+import { AppliedIndex, consistency, Identity, SessionId, Token } from './fields.ts'
+import { lockNameLimits } from './formats.ts'
 import { WaitedMs } from './holders.ts'
-import { orNull, Type } from './schema.ts'
+import { closed, formatted, orNull, Type } from './schema.ts'
 
 const { waitedMinMs, stepsMax, holdersPerLockMax, cyclesMax } = deadlockLimits
 const party = { owner: orNull(Type.String()), session: orNull(SessionId), identity: Identity }
+
+export const DeadlocksQuery = Type.Object(
+  {
+    lock: Type.Optional(
+      formatted('lock-name', { description: `only the cycles through this lock. A name has ${lockNameLimits}` }),
+    ),
+    consistency,
+  },
+  closed,
+)
 
 const Wait = Type.Object({
   waiter: Type.Object(party),
@@ -26,7 +37,9 @@ export const DeadlocksView = Type.Object({
         description: 'a cycle: the next waiter is `behind` if that is present, and otherwise `holder`',
       }),
     }),
-    { description: `cycles of owners that have each waited for at least ${waitedMinMs} ms; no two share an owner` },
+    {
+      description: `cycles of owners, or of sessions with the same owner, that have each waited for at least ${waitedMinMs} ms`,
+    },
   ),
   isPartial: Type.Boolean({
     description: `true if the search stopped at ${cyclesMax} cycles, ${holdersPerLockMax} holders of one lock, or ${stepsMax} waiters and holders`,

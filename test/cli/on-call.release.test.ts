@@ -86,6 +86,19 @@ t.test('deadlocks, show and top point out two owners that wait for each other', 
   t.match((await run('ls', '--owner', 'web-2', '--limit', '1')).out, /^LOCK.*\naccounts\/42 +web-2 .*\n$/)
 })
 
+t.test('deadlocks and show tell two sessions with the same name apart', async (t) => {
+  const { cluster, run } = await clusterFor(t)
+  const a = await cluster.client({ owner: 'worker' }).openSession()
+  const b = await cluster.client({ owner: 'worker' }).openSession()
+  await Promise.all([a.acquire('x'), b.acquire('y')])
+  a.acquire('y', { waitMs: Infinity }).catch(() => {})
+  b.acquire('x', { waitMs: Infinity }).catch(() => {})
+  await cluster.advance(6000)
+  const cycle = /^s-1 worker +y +s-2 worker .*\ns-2 worker +x +s-1 worker /m
+  t.match((await run('deadlocks')).out, cycle)
+  t.match((await run('show', 'y')).out, cycle)
+})
+
 t.test('deadlocks names the writer behind which a reader waits for its own lock', async (t) => {
   const { cluster, run } = await clusterFor(t)
   const a = cluster.client({ owner: 'web-1', onTrouble() {} })

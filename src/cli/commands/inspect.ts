@@ -106,8 +106,8 @@ async function show(cluster: Cluster, name: string, flags: StaleFlags): Promise<
   // The hints need a quorum.
   if (output.isJson || flags.stale) return
   if (waiterCount(lock) > 0) {
-    const { deadlocks = [] } = (await ifAvailable(readDeadlocks(cluster, hint))) ?? {}
-    for (const deadlock of deadlocks.filter(({ waits }) => waits.some((wait) => wait.lock === name)))
+    const { deadlocks = [] } = (await ifAvailable(readDeadlocks(cluster, { lock: name, ...hint }))) ?? {}
+    for (const deadlock of deadlocks)
       output.result(deadlock, () => ['', ...deadlockLines(deadlock, { cellMax })])
   } else if (lock.holders.length === 0 && ((await ifAvailable(readGroup(cluster, name, hint)))?.workerCount ?? 0) > 0)
     output.remark(

@@ -102,8 +102,10 @@ export function readGroup(cluster: Cluster, name: string, options?: ReadOptions)
   return cluster.get(`/v1/partitions/${encodeURIComponent(name)}`, { check: isGroupView }, options)
 }
 
-export function readDeadlocks(cluster: Cluster, options?: ReadOptions) {
-  return cluster.get('/v1/deadlocks', { check: isDeadlocksView }, options)
+/** With `lock`, reads only the cycles through that lock. */
+export function readDeadlocks(cluster: Cluster, { lock, ...options }: ReadOptions & { readonly lock?: string } = {}) {
+  const query = lock === undefined ? '' : `?lock=${encodeURIComponent(lock)}`
+  return cluster.get(`/v1/deadlocks${query}`, { check: isDeadlocksView }, options)
 }
 
 export function readHistory(cluster: Cluster, lock: string, { limit, cursor }: PageRequest) {

@@ -185,9 +185,9 @@ function waiterLines(now: LockStatus): readonly string[] {
 /** Renders one cycle of owners that wait for each other. */
 export function deadlockLines({ waits }: Deadlock, format: { cellMax: number }): readonly string[] {
   const rows = waits.map(({ waiter, lock, holder, behind, waitedMs }) => [
-    ownerText(waiter),
-    behind === undefined ? lock : `${lock} (behind ${ownerText(behind)})`,
-    ownerText(holder),
+    partyText(waiter),
+    behind === undefined ? lock : `${lock} (behind ${partyText(behind)})`,
+    partyText(holder),
     holder.token,
     durationText(waitedMs),
   ])
@@ -195,6 +195,11 @@ export function deadlockLines({ waits }: Deadlock, format: { cellMax: number }):
     `SUSPECTED DEADLOCK: ${waits.length} owners wait for each other`,
     ...tableLines(['WAITER', 'WAITS FOR', 'HELD BY', 'TOKEN', 'WAITED'], rows, format),
   ]
+}
+
+/** Sessions can share a name. The ID comes first, because a long cell is cut off at its end. */
+function partyText(party: Party): string {
+  return party.owner === null || party.session === null ? ownerText(party) : `${party.session} ${ownerText(party)}`
 }
 
 export const sessionHeader = ['SESSION', 'NAME', 'TTL', 'EXPIRES', 'REQUESTS']

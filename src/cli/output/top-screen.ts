@@ -63,7 +63,8 @@ export function screenOf(now: Snapshot, before: Snapshot | null, size: Size): re
   }
   const [deadlock, ...others] = now.deadlocks ?? []
   if (deadlock !== undefined) lines.push(plain(''), ...titled(deadlockLines(deadlock, { cellMax })))
-  if (others.length > 0) lines.push(plain(`and ${others.length} more; run \`holdfast deadlocks\` to list them`))
+  if (others.length > 0)
+    lines.push(plain(`and at least ${others.length} more; run \`holdfast deadlocks\` to list them`))
   // The lock and queue tables each get half of the remaining rows, plus any rows that the other table does not need.
   const held = now.locks.filter(({ holders }) => holders.length > 0).sort(byAge)
   const queues = now.locks.filter((lock) => waiterCount(lock) > 0).sort(byLength)

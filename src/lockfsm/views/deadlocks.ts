@@ -4,6 +4,9 @@
 // A cycle is only a suspicion. An owner is a name that a client chooses, and by default it names a whole process, whose
 // holding task may be unrelated to its waiting task. To keep false alarms rare, the search ignores short waits, queues
 // that move, owners that wait for themselves, and the standbys of elections, jobs and partitions, which wait by design.
+//
+// Replicas often share a name, so a second search looks among the remaining waiters for cycles of sessions. It cannot
+// replace the first, because a process may hold a lock in one session, and wait in another or in none.
 import type { LockName, SessionId, Token } from '../../base/ids.ts'
 import { memberLockOf } from '../../base/partition-groups.ts'
 import { isCompatible, isCooldown } from '../rules/holders.ts'
@@ -40,7 +43,7 @@ export interface DeadlockWait {
 }
 
 export interface Deadlocks {
-  /** Cycles that have no owner in common. */
+  /** Cycles that have no waiter in common. */
   readonly deadlocks: readonly { readonly waits: readonly DeadlockWait[] }[]
   /** Whether the search stopped at one of its limits. */
   readonly isPartial: boolean
@@ -53,12 +56,29 @@ interface Edge {
   readonly ahead?: Request
 }
 
-/** For each waiting owner, one edge to each owner that it waits for. */
+/** For each waiting party, one edge to each party that it waits for. */
 type Graph = ReadonlyMap<string, ReadonlyMap<string, Edge>>
 
-export function findDeadlocks(state: LockState, isReadable: (lock: LockName) => boolean): Deadlocks {
-  const { graph, isPartial } = graphOf(state, isReadable)
-  const cycles = cyclesOf(graph)
+/** Identifies the party to which a request belongs. Null if a search ignores the request. */
+type KeyOf = (request: Request) => string | null
+
+interface Search {
+  readonly waits: readonly Request[]
+  readonly keyOf: KeyOf
+  readonly isReadable: (lock: LockName) => boolean
+}
+
+/** With `through`, returns only the cycles in which a party waits for that lock. */
+export function findDeadlocks(state: LockState, isReadable: Search['isReadable'], through?: LockName): Deadlocks {
+  const waits = longWaits(state)
+  const ofOwners = graphOf(state, { waits, keyOf: ownerKey, isReadable })
+  const ownerCycles = cyclesOf(ofOwners.graph)
+  const reported = new Set(ownerCycles.flat().map(({ wait }) => sessionKey(wait)))
+  const remaining = waits.filter((wait) => wait.session !== null && !reported.has(sessionKey(wait)))
+  const ofSessions = graphOf(state, { waits: remaining, keyOf: sessionKey, isReadable })
+  const cycles = [...ownerCycles, ...cyclesOf(ofSessions.graph)].filter(
+    (cycle) => through === undefined || cycle.some(({ grant }) => grant.lock.name === through),
+  )
   const deadlocks = cycles.slice(0, deadlockLimits.cyclesMax).map((cycle) => ({
     waits: cycle.map(({ wait, grant, ahead }) => ({
       waiter: partyOf(wait),
@@ -68,12 +88,11 @@ export function findDeadlocks(state: LockState, isReadable: (lock: LockName) => 
       ...(ahead !== undefined && { behind: partyOf(ahead) }),
     })),
   }))
-  return { deadlocks, isPartial: isPartial || cycles.length > deadlocks.length }
+  return { deadlocks, isPartial: ofOwners.isPartial || ofSessions.isPartial || cycles.length > deadlocks.length }
 }
 
-function graphOf(state: LockState, isReadable: (lock: LockName) => boolean): { graph: Graph; isPartial: boolean } {
+function graphOf(state: LockState, { waits, keyOf, isReadable }: Search): { graph: Graph; isPartial: boolean } {
   const { stepsMax, holdersPerLockMax } = deadlockLimits
-  const waits = longWaits(state)
   const waiters = new Set(waits.map(keyOf))
   const elections = new Map<Lock, boolean>()
   const graph = new Map<string, Map<string, Edge>>()
@@ -91,7 +110,8 @@ function graphOf(state: LockState, isReadable: (lock: LockName) => boolean): { g
       const holders = shownHolders(state, lock, holdersPerLockMax, holdersPerLockMax)
       steps += holders.length
       isPartial ||= (lock.group?.grants.size ?? 0) > holdersPerLockMax
-      for (const edge of edgesOf(wait, { lock, grants: holders.filter((grant) => !isCooldown(grant)), waiters })) {
+      const grants = holders.filter((grant) => !isCooldown(grant))
+      for (const edge of edgesOf(wait, { lock, grants, waiters }, keyOf)) {
         const to = keyOf(edge.ahead ?? edge.grant)
         if (to !== null && to !== from && !edges.has(to)) edges.set(to, edge)
       }
@@ -106,7 +126,7 @@ function longWaits(state: LockState): readonly Request[] {
   let steps = 0
   for (const wait of waitsAfter(state, { session: -1, sequence: 0 })) {
     if (++steps > deadlockLimits.stepsMax) break
-    if (keyOf(wait) === null) continue
+    if (ownerKey(wait) === null) continue
     if (isOld(state, wait) && !hasRequestEnded(wait, state.time) && !isStandby(wait)) waits.push(wait)
   }
   return waits
@@ -132,18 +152,20 @@ function isStalled(state: LockState, { name, holder, group }: Lock): boolean {
 interface StalledLock {
   readonly lock: Lock
   readonly grants: readonly Request[]
-  /** The owners that have a long wait for any lock. */
+  /** The parties that have a long wait for any lock. */
   readonly waiters: ReadonlySet<string | null>
 }
 
 /** Returns what keeps a waiter from one of its locks. */
-function edgesOf(wait: Request, { lock, grants, waiters }: StalledLock): readonly Edge[] {
+function edgesOf(wait: Request, { lock, grants, waiters }: StalledLock, keyOf: KeyOf): readonly Edge[] {
   const { mode, permits, limit } = wait.options
   const isSemaphore = mode === 'permits' && lock.group?.options.mode === 'permits'
+  const party = keyOf(wait)
+  const own = grants.find((each) => keyOf(each) === party)
   // Each process that uses a busy semaphore holds permits and waits for more, in unrelated tasks.
-  if (isSemaphore && grants.some((grant) => isSameOwner(grant, wait))) return []
+  if (isSemaphore && own !== undefined) return []
   const ahead = lock.queue.at(0)
-  const grant = grants.find((each) => isSameOwner(each, wait)) ?? grants[0]
+  const grant = own ?? grants[0]
   // A request that could join the holders waits only because the first waiter cannot.
   if (isCompatible(lock, wait.options) && ahead !== undefined && grant !== undefined && keyOf(ahead) !== null)
     return [{ wait, grant, ahead }]
@@ -153,14 +175,15 @@ function edgesOf(wait: Request, { lock, grants, waiters }: StalledLock): readonl
   return stuck.map((each) => ({ wait, grant: each }))
 }
 
-function isSameOwner(a: Request, b: Request): boolean {
-  return a.owner === b.owner && (a.owner === null ? a.session === b.session : a.options.identity === b.options.identity)
-}
-
 /** Identifies the owner of a request, or its session if it has none. Null if it has neither. */
-function keyOf({ owner, session, options }: Request): string | null {
+function ownerKey({ owner, session, options }: Request): string | null {
   if (owner !== null) return JSON.stringify([options.identity, owner])
   return session?.id ?? null
+}
+
+/** Tells the sessions of one owner apart. Nothing does that for its other requests, which may be those of one process. */
+function sessionKey(request: Request): string | null {
+  return request.session === null ? null : `${request.session.id} ${ownerKey(request)}`
 }
 
 function partyOf({ owner, session, options }: Request): Party {

@@ -100,10 +100,13 @@ export const listDeadlocks = operation({
   requires: { permission: 'read', on: 'someLock' },
   metric: 'list_deadlocks',
   summary: 'List suspected deadlocks: cycles of owners that wait for each other',
-  query: api.ReadQuery,
+  query: api.DeadlocksQuery,
   responses: { ok: api.DeadlocksView },
   isLong: true,
-  view: (call) => (state) => ok(findDeadlocks(state, (lock) => call.auth.permissions.on('read', lock))),
+  view: ({ auth, query }) => {
+    const through = query.lock === undefined ? undefined : asLockName(query.lock)
+    return (state) => ok(findDeadlocks(state, (lock) => auth.permissions.on('read', lock), through))
+  },
 })
 
 export const readRequest = operation({

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { parseScope } from '../../../src/lockfsm/state/scopes.ts'
 import { deadlockLimits, findDeadlocks } from '../../../src/lockfsm/views/deadlocks.ts'
 import { fc } from '../../support/fast-check.ts'
-import { Table } from '../table.ts'
+import { lockNamed, Table } from '../table.ts'
 import type { AcquireOptions } from '../table.ts'
 
 const minute = 60_000
@@ -66,6 +66,48 @@ t.test('owners that wait for themselves, anonymous requests and standbys are no 
     for (const [owner = '', lock = ''] of ['ax', 'by', 'ay', 'bx']) ask(made, owner, lock)
     t.same([made.cycles(), made.table.state.waiting], [[], 2], kind)
   }
+})
+
+/** The cycles among requests that all have the owner `worker`. A step has a lock, and a session number or `-` for none. */
+function cyclesOfReplicas(steps: string, options: AcquireOptions = {}): readonly string[] {
+  const { table, ask, search, cycles } = world()
+  const sessions = Array.from({ length: 4 }, () => table.open(minute))
+  for (const [number, lock = ''] of steps.split(' ')) {
+    const session = sessions[Number(number) - 1]
+    ask('worker', lock, { ...(session !== undefined && { session }), ...options })
+  }
+  cycles()
+  return search().deadlocks.map(({ waits }) =>
+    waits.map(({ waiter, holder }) => `${waiter.session}>${holder.session}`).join(' '),
+  )
+}
+
+t.test('sessions with the same owner name that wait for each other are a deadlock', async (t) => {
+  t.same(cyclesOfReplicas('1x 2y 1y 2x'), ['s-1>s-2 s-2>s-1'])
+  t.same(cyclesOfReplicas('1x 2y 1y 2x 3v 4w 3w 4v'), ['s-1>s-2 s-2>s-1', 's-3>s-4 s-4>s-3'])
+  t.same(cyclesOfReplicas('1x 2y 3z 1y 2z 3x'), ['s-1>s-2 s-2>s-3 s-3>s-1'])
+})
+
+t.test('replicas that merely queue, and the tasks of one process, are no deadlock', async (t) => {
+  t.same(cyclesOfReplicas('1x 2y 2x 3y'), [], 'a chain')
+  t.same(cyclesOfReplicas('1x 1y 1y 1x'), [], 'one session')
+  t.same(cyclesOfReplicas('1x -y 1y -x'), [], 'a session and plain leases')
+  t.same(cyclesOfReplicas('1x 2x 1x 2x 3x', { mode: 'permits', limit: 2 }), [], 'a busy semaphore')
+})
+
+t.test('an owner may hold and wait in different sessions or in none, and its cycle is reported once', async (t) => {
+  for (const holds of [null, 0])
+    for (const waits of [null, 0, 1]) {
+      const { table, ask, cycles } = world()
+      const sessions = { a: [table.open(minute), table.open(minute)], b: [table.open(minute), table.open(minute)] }
+      const askIn = (number: number | null, owner: 'a' | 'b', lock: string) =>
+        ask(owner, lock, number === null ? {} : { session: sessions[owner][number] ?? '' })
+      askIn(holds, 'a', 'x')
+      askIn(holds, 'b', 'y')
+      askIn(waits, 'a', 'y')
+      askIn(waits, 'b', 'x')
+      t.same(cycles(), ['a>y b>x'], `holds in ${holds}, waits in ${waits}`)
+    }
 })
 
 t.test('a nested or quoted `value` in the metadata does not make a lock an election', async (t) => {
@@ -143,7 +185,7 @@ t.test('a reader that queues behind a writer waits for that writer', async (t) =
   t.same(cyclesWith({ reader: 'b' }), [[], undefined], 'an ordinary queue is no deadlock')
 })
 
-t.test('a waiter shares a semaphore only with the same owner and identity, or else the same session', async (t) => {
+t.test('a waiter shares a semaphore only with a holder of the same owner, identity and session', async (t) => {
   type Party = { owner: string | null; identity: string | null; session: 0 | 1 }
   const cycleCountWith = (holder: Party, waiter: Party): number => {
     const { table, ask, cycles } = world()
@@ -162,17 +204,27 @@ t.test('a waiter shares a semaphore only with the same owner and identity, or el
   }
   const named: Party = { owner: 'a', identity: 'ann', session: 0 }
   const unnamed: Party = { owner: null, identity: null, session: 0 }
-  t.equal(cycleCountWith(named, { ...named, session: 1 }), 0)
+  t.equal(cycleCountWith(named, named), 0)
+  t.equal(cycleCountWith(named, { ...named, session: 1 }), 1)
   t.equal(cycleCountWith(named, { ...named, identity: 'bob' }), 1)
   t.equal(cycleCountWith(unnamed, unnamed), 0)
   t.equal(cycleCountWith(unnamed, { ...unnamed, session: 1 }), 1)
 })
 
 t.test('the search says when it has stopped at its limit', async (t) => {
-  const { ask, search, cycles } = world()
+  const { table, ask, search, cycles } = world()
   for (let pair = 0; pair <= deadlockLimits.cyclesMax; pair++)
     for (const [owner, lock] of ['ax', 'by', 'ay', 'bx']) ask(`${owner}${pair}`, `${lock}${pair}`)
   t.same([cycles().length, search().isPartial], [deadlockLimits.cyclesMax, true])
+  const last = lockNamed(`x${deadlockLimits.cyclesMax}`)
+  t.match(
+    findDeadlocks(table.state, () => true, last),
+    {
+      deadlocks: [{ waits: [Object, { lock: last }] }],
+      isPartial: false,
+    },
+    'a cycle beyond the limit is found by its lock',
+  )
 })
 
 t.test('every reported cycle exists, and none remains among the other owners', async () => {
