@@ -1,6 +1,6 @@
 // Fields, query parameters and responses that several parts of the API share.
 import { modes, endedByValues } from '../base/enums.ts'
-import { formatRule, lockNameLimits } from './formats.ts'
+import { lockNameLimits } from './formats.ts'
 import { limits } from './limits.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
@@ -8,7 +8,10 @@ const idPattern = '^[A-Za-z0-9._:-]{1,128}$'
 /** The pattern in words. Generated clients show a description, but seldom a pattern. */
 export const idRule = '1 to 128 letters, digits or `._:-`, all in ASCII'
 
-export const LockName = formatted('lock-name', { description: formatRule('lock-name') })
+/** The /docs page and generated clients encode a parameter. If their users did so too, they would name another lock. */
+export const LockName = formatted('lock-name', {
+  description: `the plain name, such as \`jobs/report\`, which \`/docs\` and generated clients encode for you; ${lockNameLimits}`,
+})
 export const LockNameInBody = formatted('lock-name', { description: `${lockNameLimits}; not percent-encoded` })
 export const NameInPath = Type.String({
   description: 'the name in the path, as the node decoded it; compare it with the requested name',

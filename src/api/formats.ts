@@ -5,12 +5,9 @@ import { limits } from './limits.ts'
 
 const bytesMax = 512
 
-const lockNameBytes = `1 to ${bytesMax} bytes of UTF-8 without control characters or byte order marks`
+export const lockNameLimits = `1 to ${bytesMax} bytes of UTF-8 without control characters or byte order marks, other than "." and ".."`
 
-/** For the descriptions of names outside a path, which do not need its encoding. */
-export const lockNameLimits = `${lockNameBytes}, other than "." and ".."`
-
-const lockNameRule = `must be ${lockNameBytes}, percent-encoded (a slash as %2F), and not "." or ".."`
+const lockNameRule = `must be ${lockNameLimits}`
 
 /** Lock names are compared byte by byte, without Unicode normalization. */
 export function isLockName(text: string): boolean {
@@ -64,7 +61,7 @@ export const formats = {
 
 export type FormatName = keyof typeof formats
 
-/** The description of a format, for error messages and the OpenAPI document. */
+/** The description of a format, for error messages. */
 export function formatRule(name: unknown): string {
   return Object.entries(formats).find(([known]) => known === name)?.[1].rule ?? 'is not valid'
 }

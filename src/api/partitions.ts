@@ -2,14 +2,10 @@
 import { partitionStates, workerStates } from '../base/partition-groups.ts'
 import { groupSearchMax } from '../lockfsm/views/partitions.ts'
 import { AppliedIndex, Cursor, Identity, LockName, SessionId, Token } from './fields.ts'
-import { formatRule } from './formats.ts'
 import { Pause, WithheldBy } from './pauses.ts'
 import { closed, count, oneOf, orNull, Type } from './schema.ts'
 
-export const GroupParams = Type.Object(
-  { group: Type.String({ ...LockName, description: `the group name; it ${formatRule('lock-name')}` }) },
-  closed,
-)
+export const GroupParams = Type.Object({ group: LockName }, closed)
 
 const summary = {
   group: Type.String({ description: 'the group name' }),

@@ -457,3 +457,12 @@ t.test('all headers are documented, and everything but /metrics and backups is J
   )
   t.end()
 })
+
+t.test('no parameter asks for the encoding that the tools which read this document add by themselves', async (t) => {
+  const parameters = operations.flatMap(({ operation }) => operation.parameters ?? [])
+  t.ok(parameters.some((parameter) => parameter.in === 'path'))
+  t.same(
+    parameters.filter((parameter) => /percent-encode|%2F/i.test(JSON.stringify(parameter))),
+    [],
+  )
+})
