@@ -61,6 +61,11 @@ export const Holder = Type.Object(
     endsInMs: Type.Optional(
       count('time until the grant ends regardless of renewals; present in reads of locks, tokens and requests'),
     ),
+    revokesSession: Type.Optional(
+      Type.Boolean({
+        description: 'in reads: true if revoking the grant would revoke its whole session; otherwise absent',
+      }),
+    ),
     metadata: MetadataOrNull,
     ...share,
     ...attemptFields,

@@ -126,7 +126,7 @@ const sessionFacts = {
 }
 export const SessionView = Type.Object({
   ...sessionFacts,
-  holds: Type.Array(Type.Object({ lock: Type.String(), token: Token, mode: Mode })),
+  holds: Type.Array(Type.Object({ lock: Type.String(), token: Token, mode: Mode, revoked: revocation.revoked })),
   waits: Type.Array(
     Type.Object({ lock: Type.String(), sequence: Sequence, position: Position, requestId: Type.String() }),
   ),

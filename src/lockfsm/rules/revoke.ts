@@ -18,7 +18,7 @@ import { findLiveGrant, staleTokenRejection } from './grants.ts'
 import { serveAll, refreshLock } from './queue.ts'
 import { cleanUpSession, liveSession } from './sessions.ts'
 import { eachHolder, firstHolders, isCooldown } from './holders.ts'
-import { hasRoomForRevoked, notifySession } from './taken-grants.ts'
+import { canRevokeSeparately, notifySession } from './taken-grants.ts'
 import { scanCost, spend } from './work-budget.ts'
 
 /** The most grants that one command revokes. A later command continues with the others. */
@@ -77,8 +77,7 @@ function namedGrants(step: ApplyContext, { lock: name, token }: RevokeLock): rea
 function sessionsToRevoke(grants: readonly Request[]): ReadonlyMap<Session, number> {
   const counts = new Map<Session, number>()
   for (const { session } of grants) if (session !== null) counts.set(session, (counts.get(session) ?? 0) + 1)
-  for (const [session, count] of counts)
-    if (session.supportsRevoke && hasRoomForRevoked(session, count)) counts.delete(session)
+  for (const [session, count] of counts) if (canRevokeSeparately(session, count)) counts.delete(session)
   return counts
 }
 

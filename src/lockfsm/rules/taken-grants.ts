@@ -33,8 +33,9 @@ export function notifySession(
   filterTaken(state, session, taken, (each) => each !== dropped)
 }
 
-export function hasRoomForRevoked({ taken }: Session, count: number): boolean {
-  return (taken?.filter(isRevoked).length ?? 0) + count <= takenListedMax
+/** Whether this many grants can be revoked without revoking their session. */
+export function canRevokeSeparately({ supportsRevoke, taken }: Session, count: number): boolean {
+  return supportsRevoke && (taken?.filter(isRevoked).length ?? 0) + count <= takenListedMax
 }
 
 /** Removes a revoked grant from the session's list after its holder has released it. */

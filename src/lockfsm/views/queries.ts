@@ -7,7 +7,7 @@ import type { Lock, LockState, Request, Session } from '../state/state.ts'
 import type { LockName, RequestId, Sequence, SessionId, Token } from '../../base/ids.ts'
 import type { EndedBy, LockKind, Mode } from '../../base/enums.ts'
 import { multiLockWaitsFor, namesOf } from '../rules/multi-lock.ts'
-import { grantEndReason, hasRequestEnded, hasSessionEnded, isUnclaimed } from '../state/deadlines.ts'
+import { grantEndReason, hasRequestEnded, hasSessionEnded, isUnclaimed, revocationOf } from '../state/deadlines.ts'
 import {
   blockingLocks,
   grantDetails,
@@ -74,7 +74,7 @@ export interface SessionSummary extends SessionInfo {
 
 export interface SessionView extends SessionInfo {
   /** Sorted by token. */
-  readonly holds: readonly { readonly lock: LockName; readonly token: Token; readonly mode: Mode }[]
+  readonly holds: readonly { readonly lock: LockName; readonly token: Token; readonly mode: Mode; readonly revoked?: true }[]
   /** Sorted by sequence number. */
   readonly waits: readonly {
     readonly lock: LockName
@@ -324,7 +324,7 @@ function* slicesOf(state: LockState, session: Session): Generator<SessionView, v
     for (const request of requests.slice(from, from + requestsPerSlice)) {
       const { lock, token, options } = request
       if (token !== null && token < nextToken && !isUnclaimed(state, request))
-        holds.push({ lock: lock.name, token, mode: options.mode })
+        holds.push({ lock: lock.name, token, mode: options.mode, ...(revocationOf(request) !== null && { revoked: true }) })
     }
     const waits: SessionView['waits'][number][] = []
     for (const wait of waiting.slice(from, from + requestsPerSlice)) {

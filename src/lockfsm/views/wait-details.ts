@@ -15,6 +15,7 @@ import {
 } from '../rules/results.ts'
 import { awaitedLocks, isFreeFor, namesOf } from '../rules/multi-lock.ts'
 import { isCompatible, isCooldown } from '../rules/holders.ts'
+import { canRevokeSeparately } from '../rules/taken-grants.ts'
 import { revocationOf } from '../state/deadlines.ts'
 import type { HolderView, IdentityField, ModeFields } from '../state/outcome.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
@@ -32,7 +33,10 @@ interface HolderLiveness {
   readonly endsInMs?: number
 }
 
-export interface HolderDetails extends HolderView, HolderLiveness {}
+export interface HolderDetails extends HolderView, HolderLiveness {
+  /** True if revoking the grant would revoke its whole session. */
+  readonly revokesSession?: boolean
+}
 
 export interface WaiterView extends Pick<ModeFields, 'permits' | 'limit'>, IdentityField {
   readonly sequence: Sequence
@@ -81,7 +85,9 @@ export function holderDetails(
 }
 
 export function grantDetails(state: LockState, grant: Request): HolderDetails {
-  return Object.assign(holderView(state, grant), livenessOf(state, grant))
+  const { session } = grant
+  const revokesSession = session !== null && revocationOf(grant) === null && !canRevokeSeparately(session, 1)
+  return Object.assign(holderView(state, grant), livenessOf(state, grant), revokesSession && { revokesSession })
 }
 
 function livenessOf({ time }: LockState, grant: Request): HolderLiveness {

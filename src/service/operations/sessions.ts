@@ -151,10 +151,7 @@ function* showSession(state: LockState, id: SessionId, call: Call): Generator<vo
     if (readable !== null) {
       const { holds, waits, metadata, ...facts } = readable
       body ??= { ...facts, metadata: parseMetadata(metadata) }
-      lists.append(
-        'holds',
-        holds.map(({ lock, token, mode }) => ({ lock, token, mode })),
-      )
+      lists.append('holds', holds)
       lists.append('waits', waits)
     }
     yield

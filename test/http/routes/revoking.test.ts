@@ -24,6 +24,23 @@ t.test('a revoked grant still holds its lock, and its renewal fails with the rea
   t.match((await revoke('x')).body, { revoked: 0, endsInMs: 0, holders: { length: 0 } })
 })
 
+t.test('a holder says whether revoking it revokes its session, and a session marks its revoked locks', async (t) => {
+  const isMarked = async (lock: string) =>
+    Object((await get(app, `/v1/locks/${lock}`)).body['holders'])[0].revokesSession
+  const revokedIn = async (session: string) =>
+    Object((await get(app, `/v1/sessions/${session}`)).body['holds']).map((hold: { revoked?: true }) => hold.revoked)
+  const supporting = await openSession(app, { supportsRevoke: true })
+  const plain = await openSession(app)
+  await acquire(app, 'lease')
+  for (const lock of ['alone', 'spared']) await acquire(app, lock, { session: supporting })
+  for (const lock of ['first', 'second']) await acquire(app, lock, { session: plain })
+  t.strictSame(await Promise.all(['lease', 'alone', 'first'].map(isMarked)), [undefined, undefined, true])
+  for (const lock of ['alone', 'first']) await revoke(lock)
+  t.strictSame(await revokedIn(supporting), [true, undefined])
+  t.strictSame(await revokedIn(plain), [true, true])
+  t.equal(await isMarked('second'), undefined, 'a revoked session has nothing more to lose')
+})
+
 t.test('both kinds of session renewal report revoked grants and revoked sessions', async (t) => {
   const supporting = String((await post(app, '/v1/sessions', { supportsRevoke: true })).body['session'])
   const older = await openSession(app)
