@@ -23,7 +23,15 @@ import { limits } from './limits.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
 export const SessionParams = Type.Object({ session: SessionId }, closed)
-export const SessionsQuery = Type.Object(pageFields, closed)
+export const SessionsQuery = Type.Object(
+  {
+    prefix: Type.Optional(
+      Type.String({ ...Label, description: 'only sessions whose name or id starts with this text' }),
+    ),
+    ...pageFields,
+  },
+  closed,
+)
 export const CloseSessionQuery = Type.Object(
   {
     revoke: Type.Optional(

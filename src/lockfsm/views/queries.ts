@@ -74,7 +74,12 @@ export interface SessionSummary extends SessionInfo {
 
 export interface SessionView extends SessionInfo {
   /** Sorted by token. */
-  readonly holds: readonly { readonly lock: LockName; readonly token: Token; readonly mode: Mode; readonly revoked?: true }[]
+  readonly holds: readonly {
+    readonly lock: LockName
+    readonly token: Token
+    readonly mode: Mode
+    readonly revoked?: true
+  }[]
   /** Sorted by sequence number. */
   readonly waits: readonly {
     readonly lock: LockName
@@ -234,13 +239,21 @@ function summaryOf(state: LockState, lock: Lock): LockSummary {
   }
 }
 
+interface SessionPage {
+  readonly after: Sequence | null
+  readonly limit: number
+  readonly ownedBy?: string | null
+  /** The beginning of a session's name or ID. */
+  readonly prefix?: string | undefined
+}
+
 /**
  * Lists live sessions in the order in which they were opened. Pass `next` as `after` for the next page; it is null on
  * the last. A page can be short if many sessions had to be skipped.
  */
 export function listSessions(
   state: LockState,
-  { after, limit, ownedBy = null }: { after: Sequence | null; limit: number; ownedBy?: string | null },
+  { after, limit, ownedBy = null, prefix = '' }: SessionPage,
 ): { sessions: readonly SessionSummary[]; next: Sequence | null } {
   const sessions: SessionSummary[] = []
   let last = after
@@ -248,6 +261,7 @@ export function listSessions(
   for (const session of sortedFrom(state.sessionsBySequence, ({ sequence }) => after !== null && sequence <= after)) {
     if (++scanned > sessionsScannedMax) return { sessions, next: asSequence(session.sequence - 1) }
     if ((ownedBy !== null && session.identity !== ownedBy) || hasSessionEnded(session, state.time)) continue
+    if (!session.id.startsWith(prefix) && session.name?.startsWith(prefix) !== true) continue
     if (sessions.length >= limit) return { sessions, next: last }
     sessions.push({ ...sessionInfo(state, session), requests: session.requests.size })
     last = session.sequence
@@ -324,7 +338,12 @@ function* slicesOf(state: LockState, session: Session): Generator<SessionView, v
     for (const request of requests.slice(from, from + requestsPerSlice)) {
       const { lock, token, options } = request
       if (token !== null && token < nextToken && !isUnclaimed(state, request))
-        holds.push({ lock: lock.name, token, mode: options.mode, ...(revocationOf(request) !== null && { revoked: true }) })
+        holds.push({
+          lock: lock.name,
+          token,
+          mode: options.mode,
+          ...(revocationOf(request) !== null && { revoked: true }),
+        })
     }
     const waits: SessionView['waits'][number][] = []
     for (const wait of waiting.slice(from, from + requestsPerSlice)) {

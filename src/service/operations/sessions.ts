@@ -126,6 +126,7 @@ export const listSessions = operation({
   view: ({ query, auth: { permissions, identity } }) => {
     const page = {
       ownedBy: permissions.onAll('read') ? null : identity,
+      prefix: query.prefix,
       after: sequenceAfter('sessions', query.cursor),
       limit: pageLimit(query.limit),
     }

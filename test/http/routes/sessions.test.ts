@@ -39,6 +39,16 @@ t.test('the request ids of sessions and of locks are separate', async (t) => {
   t.equal((await acquire(app, 'name-space', { requestId })).status, 200)
 })
 
+t.test('sessions are filtered by the beginning of their name or id, page by page', async (t) => {
+  const ids = []
+  for (const name of ['mailer-1', 'not-mailer', 'mailer-2']) ids.push(await openSession(app, { name }))
+  const first = (await get(app, '/v1/sessions?prefix=mailer&limit=1')).body
+  t.match(first, { sessions: [{ session: ids[0] }] })
+  const second = await get(app, `/v1/sessions?prefix=mailer&limit=1&cursor=${String(first['cursor'])}`)
+  t.match(second.body, { sessions: [{ session: ids[2] }], cursor: null })
+  t.match((await get(app, `/v1/sessions?prefix=${ids[1]}`)).body, { sessions: [{ name: 'not-mailer' }] })
+})
+
 t.test('a renewal may change the TTL, but never moves the deadline back', async (t) => {
   const session = await openSession(app, { ttlMs: 60_000 })
   const shorter = await post(app, `/v1/sessions/${session}/renew`, { ttlMs: 2000 })
