@@ -52,6 +52,11 @@ const PastEvent = Type.Object(
     waiter: Type.Optional(Waiter),
     endedBy: Type.Optional(EndedBy),
     reason: Type.Optional(Type.String({ description: 'the reason that was given for revoking or breaking the lock' })),
+    forced: Type.Optional(
+      Type.Boolean({
+        description: "true if the holder's session was closed by force or by another identity; otherwise absent",
+      }),
+    ),
   },
   { title: 'LockEvent' },
 )

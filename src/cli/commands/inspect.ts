@@ -107,8 +107,7 @@ async function show(cluster: Cluster, name: string, flags: StaleFlags): Promise<
   if (output.isJson || flags.stale) return
   if (waiterCount(lock) > 0) {
     const { deadlocks = [] } = (await ifAvailable(readDeadlocks(cluster, { lock: name, ...hint }))) ?? {}
-    for (const deadlock of deadlocks)
-      output.result(deadlock, () => ['', ...deadlockLines(deadlock, { cellMax })])
+    for (const deadlock of deadlocks) output.result(deadlock, () => ['', ...deadlockLines(deadlock, { cellMax })])
   } else if (lock.holders.length === 0 && ((await ifAvailable(readGroup(cluster, name, hint)))?.workerCount ?? 0) > 0)
     output.remark(
       `this is the name of a partition group. ${withLockName('Run `holdfast partitions NAME` to show it', name)}`,
@@ -126,20 +125,23 @@ export function addHistory(program: Command): void {
       new Option('--limit <count>', 'maximum number of events').default(100).argParser(count({ min: 1, max: 1000 })),
     )
   withCluster(command, async (cluster, name: string, flags: ListFlags) => {
-    const { items: events } = await readPages(flags.limit, async (request) => {
+    const { items: events, isCut } = await readPages(flags.limit, async (request) => {
       const page = await readHistory(cluster, name, request)
       return { items: page.events, cursor: page.cursor ?? null }
     })
-    const rows = events.map(({ agoMs, type, holder, waiter = holder, endedBy = type, reason }) => [
+    const rows = events.map(({ agoMs, type, holder, waiter = holder, endedBy = type, reason, forced }) => [
       `${durationText(agoMs)} ago`,
       type,
       waiter === undefined ? null : ownerText(waiter),
       holder?.token ?? null,
-      reason ?? (endedBy === type ? null : endedBy.replaceAll('_', ' ')),
+      forced === true
+        ? 'an operator ended the session'
+        : (reason ?? (endedBy === type ? null : endedBy.replaceAll('_', ' '))),
     ])
     cluster.output.result({ lock: name, events }, () =>
       tableLines(['WHEN', 'EVENT', 'OWNER', 'TOKEN', 'REASON'], rows, { cellMax }),
     )
+    if (isCut) cluster.output.remark(`showing only the latest ${flags.limit} events`)
   })
 }
 

@@ -83,6 +83,7 @@ const isPastEvent = shapeOf({
   waiter: orAbsent(isParty),
   endedBy: orAbsent(isString),
   reason: orAbsent(isString),
+  forced: orAbsent(isBoolean),
 })
 const isHistoryView = acceptingApiType<Static<typeof api.LastEvents>>()(
   shapeOf({ events: listOf(isPastEvent), cursor: orAbsent(orNull(isString)) }),

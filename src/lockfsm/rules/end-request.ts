@@ -97,7 +97,7 @@ export function endGrant(
   state.held -= 1
   unschedule(state.deadlines, grant)
   trackEnd(state, grant)
-  emitEndEvent(state, grant, endedBy, endedBy === 'released' ? null : reason)
+  emitEndEvent(state, grant, endedBy, endedBy === 'released' ? null : reason, endedBy === 'session_closed' && isTaken)
   const isKnown = requestsOf(state, grant.session).delete(grant.id)
   if (endedBy === 'released') recordRelease(state, grant, token)
   else {

@@ -38,10 +38,16 @@ export function emitRevokedEvent(state: LockState, grant: Request, { reason }: R
   if (!isUnclaimed(state, grant)) state.events.push(rawEventOf(state, 'revoked', grant, null, reason))
 }
 
-export function emitEndEvent(state: LockState, grant: Request, endedBy: GrantEndReason, reason: string | null): void {
+export function emitEndEvent(
+  state: LockState,
+  grant: Request,
+  endedBy: GrantEndReason,
+  reason: string | null,
+  isForced: boolean,
+): void {
   if (isUnclaimed(state, grant)) return
   const type = isCooldown(grant) ? 'rested' : eventTypeByEndReason[endedBy]
-  state.events.push(rawEventOf(state, type, grant, endedBy, reason))
+  state.events.push(rawEventOf(state, type, grant, endedBy, reason, isForced))
 }
 
 /** Call when a grant that watchers have seen becomes unclaimed. For them, it ends now. */
@@ -60,6 +66,7 @@ export function rawEventOf(
   request: Request,
   endedBy: GrantEndReason | null = null,
   reason: string | null = null,
+  isForced = false,
 ): RawEvent {
   const { lock, token } = request
   return {
@@ -76,6 +83,7 @@ export function rawEventOf(
     metadata: token === null ? null : request.metadata,
     endedBy,
     reason,
+    isForced,
   }
 }
 
@@ -110,5 +118,5 @@ export function eventOf(facts: Readonly<RawEvent>): LockEvent {
     ...identityField(options.identity),
     ...revocationFields(options.revocation),
   }
-  return { type, lock, queueLength, holder, endedBy, reason }
+  return { type, lock, queueLength, holder, endedBy, reason, ...(facts.isForced && { forced: true }) }
 }

@@ -18,6 +18,8 @@ export interface HolderEvent {
   readonly endedBy: GrantEndReason | null
   /** The reason that was given for revoking or breaking the lock. */
   readonly reason: string | null
+  /** Present if the holder's session was closed by force or by another identity. */
+  readonly forced?: true
 }
 
 export interface WaiterEvent {
@@ -56,4 +58,5 @@ export interface RawEvent {
   metadata: string | null
   endedBy: GrantEndReason | null
   reason: string | null
+  isForced: boolean
 }

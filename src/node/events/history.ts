@@ -199,6 +199,7 @@ function createSlot(): Slot {
     metadata: null,
     endedBy: null,
     reason: null,
+    isForced: false,
   }
 }
 
@@ -227,6 +228,7 @@ function fillSlot(
   slot.metadata = facts.metadata
   slot.endedBy = facts.endedBy
   slot.reason = facts.reason
+  slot.isForced = facts.isForced
 }
 
 /** Drops the slot's references to values that may be large. */

@@ -73,9 +73,9 @@ function showFailure({ attempt, owner, endedAt, endedBy, cause, isCounted }: Run
 
 export function showEvent(event: PageItem['event']): object {
   if (!('holder' in event)) return event
-  const { type, lock, queueLength, endedBy, reason } = event
+  const { type, lock, queueLength, endedBy, reason, forced } = event
   const holder = { ...event.holder, metadata: parseMetadata(event.holder.metadata) }
-  return { type, lock, queueLength, holder, endedBy: endedBy ?? undefined, reason: reason ?? undefined }
+  return { type, lock, queueLength, holder, endedBy: endedBy ?? undefined, reason: reason ?? undefined, forced }
 }
 
 interface Listing<Row> {

@@ -183,6 +183,17 @@ t.test('the recent events of a lock are listed newest first', async (t) => {
   t.same((await get(app, '/v1/locks/never/events')).body, { lock: 'never', events: [], cursor: null })
 })
 
+t.test('the past events of a lock tell a forced close of a session from an ordinary one', async (t) => {
+  for (const query of ['', '?force=true']) {
+    const session = await openSession(app)
+    await acquire(app, 'closed', { session })
+    await remove(app, `/v1/sessions/${session}${query}`)
+  }
+  const events = Object((await get(app, '/v1/locks/closed/events')).body['events'])
+  t.match(events, [{ endedBy: 'session_closed', forced: true }, Object, { endedBy: 'session_closed' }, Object])
+  t.equal(events[2].forced, undefined)
+})
+
 t.test('a node that stops ends its streams with a cursor, and does not wait for its listeners', async (t) => {
   const other = await startOneMember()
   const { upTo } = await open(t, '', {}, other.app)
