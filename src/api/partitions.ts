@@ -14,6 +14,9 @@ const summary = {
   running: count('number of partitions whose `state` or `actualState` is `running`'),
   notRunning: count('number of partitions in any state but `running` and `paused`'),
   paused: Type.Optional(count('number of paused partitions; absent if there are none')),
+  stillRunning: Type.Optional(
+    count('number of paused partitions that are still held, or whose work hangs; absent if there are none'),
+  ),
 }
 
 const Worker = Type.Object(

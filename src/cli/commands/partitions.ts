@@ -53,6 +53,9 @@ async function listGroups(cluster: Cluster, flags: PartitionFlags): Promise<void
   if (isCut) output.remark(`showing only the first ${flags.limit}; increase --limit to see more`)
   if (groups.some(({ workerCount, notRunning }) => workerCount === 0 && notRunning > 0))
     output.remark('a group has lost all its workers. Start them, or retire it with `holdfast retire-group NAME`')
+  for (const { group, stillRunning } of groups)
+    if (stillRunning !== undefined)
+      output.remark(`${printable(group)}: the work of ${stillRunning} of its paused partitions has not stopped`)
   if (isPartial) output.remark('the cluster has too many sessions to find every group; name a group to show it')
 }
 

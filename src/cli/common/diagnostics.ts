@@ -30,6 +30,7 @@ const summary = {
   running: isCount,
   notRunning: isCount,
   paused: orAbsent(isCount),
+  stillRunning: orAbsent(isCount),
 }
 
 const isGroupsView = acceptingApiType<Static<typeof api.GroupsView>>()(

@@ -41,6 +41,8 @@ export interface GroupSummary {
   /** This count raises an alert, so it omits the paused partitions. */
   readonly notRunning: number
   readonly paused?: number
+  /** The paused partitions that still have a holder, or whose work hangs. */
+  readonly stillRunning?: number
 }
 
 export interface WorkerView extends IdentityField {
@@ -120,8 +122,9 @@ export function summarizeGroups(state: LockState, names: readonly LockName[], li
   let read = 0
   for (const name of names) {
     if (summaries.length >= limit || read >= groupSearchMax) break
-    const { group, workerCount, partitionCount, running, notRunning, paused } = viewGroup(state, name)
-    summaries.push({ group, workerCount, partitionCount, running, notRunning, ...(paused !== undefined && { paused }) })
+    const { group, workerCount, partitionCount, running, notRunning, paused, stillRunning } = viewGroup(state, name)
+    const ofPause = { ...(paused !== undefined && { paused }), ...(stillRunning !== undefined && { stillRunning }) }
+    summaries.push({ group, workerCount, partitionCount, running, notRunning, ...ofPause })
     read += workerCount + partitionCount
   }
   return summaries
@@ -149,6 +152,7 @@ export function viewGroup(state: LockState, group: LockName): GroupView {
     pauseOf(state, anyPartitionOf(group)) === null
       ? partitions.filter((each) => each.state === 'paused').length
       : partitionCount
+  const stillRunning = partitions.filter(({ actualState = 'unassigned' }) => actualState !== 'unassigned').length
   const pauses = state.pauses.filter((pause) => overlaps(pause, { name: prefix, isPrefix: true }))
   return {
     group,
@@ -157,6 +161,7 @@ export function viewGroup(state: LockState, group: LockName): GroupView {
     running: total(running),
     notRunning: partitionCount - paused - total(runningCounts(partitions, members)),
     ...(paused > 0 && { paused }),
+    ...(stillRunning > 0 && { stillRunning }),
     pauses: pauses.sort(compareScopes).map((pause) => pauseView(state, pause)),
     listsDiffer: records.some(({ digest }) => digest !== records[0]?.digest),
     workers: members.map((member) => workerView(state, member, running.get(member.session) ?? 0)),

@@ -134,11 +134,24 @@ t.test('a paused partition raises no alert, and a paused prefix also covers part
   for (const scope of ['orders/partitions/c', 'orders/partitions/a', 'other/']) table.pause(scope)
   const summary = () => summarizeGroups(table.state, [lockNamed('orders')], 1)
   const common = { group: 'orders', workerCount: 1, partitionCount: 5, running: 2 }
-  t.strictSame(summary(), [{ ...common, notRunning: 2, paused: 2 }])
+  t.strictSame(summary(), [{ ...common, notRunning: 2, paused: 2, stillRunning: 1 }])
   t.match(table.view.pauses, [{ scope: 'orders/partitions/a' }, { scope: 'orders/partitions/c' }])
   table.pause('orders/')
-  t.strictSame(summary(), [{ ...common, notRunning: 0, paused: 5 }])
+  t.strictSame(summary(), [{ ...common, notRunning: 0, paused: 5, stillRunning: 2 }])
 })
+
+t.test(
+  'a paused partition counts as still running while it is revoked or hangs, and not once it has stopped',
+  async (t) => {
+    const table = new GroupTable()
+    table.join({ ...threeNumbers, hung: ['1'] }, ['0'])
+    table.pause('orders/partitions/')
+    table.send(revokeCommand('orders/partitions/0'))
+    t.match(table.view, { running: 0, paused: 3, stillRunning: 2 })
+    table.send(breakCommand('orders/partitions/0'))
+    t.match(table.view, { stillRunning: 1 })
+  },
+)
 
 t.test('a partition in cooldown has no holder, and says why it is withheld', async (t) => {
   const table = new GroupTable()
