@@ -2,7 +2,7 @@
 import t from 'tap'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { current, latest } from '../released/builds.ts'
+import { current, latestRelease } from '../released/builds.ts'
 import { MixedCluster } from '../released/mixed-cluster.ts'
 import type { Build } from '../released/builds.ts'
 import { until } from '../support/processes/process-cluster.ts'
@@ -16,13 +16,20 @@ t.test('no command reports an empty cluster, and none saves an empty backup', as
   await survivor.post('/v1/locks/report/acquire', { ttlMs: 600_000, owner: 'web-1' })
   await Promise.all(cluster.members.map(({ node }) => node.kill()))
   survivor.start(current)
-  await until('n1 has opened its log', async () => Object((await survivor.get('/v1/cluster')).body['log']).lastIndex > 0)
+  await until(
+    'n1 has opened its log',
+    async () => Object((await survivor.get('/v1/cluster')).body['log']).lastIndex > 0,
+  )
 
-  t.match(await run(current, 'status'), { code: 115, out: /^n1 .* not loaded$/m, err: /n1 has not loaded its data yet/ })
-  t.match(await run(latest, 'status'), { code: 115, out: /^n1 +(follower|candidate) .* -$/m })
+  t.match(await run(current, 'status'), {
+    code: 115,
+    out: /^n1 .* not loaded$/m,
+    err: /n1 has not loaded its data yet/,
+  })
+  t.match(await run(latestRelease, 'status'), { code: 115, out: /^n1 +(follower|candidate) .* -$/m })
   t.match(await run(current, 'whoami'), { code: 0, out: /^admin, whose usage is unknown/ })
   const file = join(cluster.directory, 'stale.backup')
-  for (const build of [current, latest]) {
+  for (const build of [current, latestRelease]) {
     t.match(await run(build, 'ls', '--stale'), { code: 115, out: /^$/, err: /n1 has not loaded its data yet/ })
     t.match(await run(build, 'backup', '--stale', file), { code: 115, err: /holdfast backup --data DIR/ })
   }

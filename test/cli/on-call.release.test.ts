@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import type { PartitionWork } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 import { environmentFor, holdfast } from '../support/processes/command-line.ts'
+import { call } from '../support/processes/http-client.ts'
 
 async function clusterFor(t: Test, nodes = 1) {
   const cluster = await TestCluster.start({ nodes, time: 'virtual' })
@@ -53,7 +54,10 @@ t.test('partitions shows why a partition fails, and a group stays until it is re
   for (const command of [['ls'], ['sessions', 's-1']])
     t.match((await run(...command)).out, /partitions.9 .*\norders.partitions.10 /)
   await client.pause('orders/partitions/7', { reason: 'bad message' })
-  t.match((await run('partitions')).out, /NOT RUNNING +PAUSED +RUNNING\norders +1 +11 +0 +1 +10\n$/)
+  t.match(await run('partitions'), {
+    out: /NOT RUNNING +PAUSED +RUNNING\norders +1 +11 +0 +1 +10\n$/,
+    err: /orders: the work of 1 of its paused partitions has not stopped/,
+  })
   t.match(
     (await run('partitions', 'orders')).out,
     /^orders: 10 of 11 partitions are running, 1 paused\n.*7 is paused by .*bad message"\n.*--revoke[^]*^7 +paused, failing +web-1/m,
@@ -88,8 +92,8 @@ t.test('deadlocks, show and top point out two owners that wait for each other', 
 
 t.test('deadlocks and show tell two sessions with the same name apart', async (t) => {
   const { cluster, run } = await clusterFor(t)
-  const a = await cluster.client({ owner: 'worker' }).openSession()
-  const b = await cluster.client({ owner: 'worker' }).openSession()
+  const a = await cluster.client({ owner: 'worker' }).session()
+  const b = await cluster.client({ owner: 'worker' }).session()
   await Promise.all([a.acquire('x'), b.acquire('y')])
   a.acquire('y', { waitMs: Infinity }).catch(() => {})
   b.acquire('x', { waitMs: Infinity }).catch(() => {})
@@ -115,6 +119,35 @@ t.test('revoking a lock that is not held warns, and fails only on request', asyn
   const { run } = await clusterFor(t)
   t.match(await run('revoke', 'deplyo'), { code: 0, out: 'deplyo was not held\n', err: /check the name/ })
   t.match(await run('break', 'deplyo', '--must-be-held'), { code: 117, err: /deplyo is not held/ })
+})
+
+t.test('ls, sessions and history show what an operator has revoked or ended', async (t) => {
+  const { cluster, run } = await clusterFor(t)
+  const opened = await call(`${cluster.endpoints[0]}/v1/sessions`, { body: { name: 'web-1' } })
+  const session = String(opened.body['session'])
+  await call(`${cluster.endpoints[0]}/v1/locks/report/acquire`, { body: { session } })
+  t.notMatch((await run('ls')).out, /revoked/)
+  await cluster.revokeLock('report')
+  t.match((await run('ls')).out, /^report +web-1 .* \(revoked\)/m)
+  t.match((await run('sessions', session)).out, /^report +\d+ \(revoked\)$/m)
+  await call(`${cluster.endpoints[0]}/v1/sessions/${session}?force=true`, { method: 'DELETE' })
+  t.match(await run('history', 'report', '--limit', '1'), {
+    out: /released +web-1 +\d+ +an operator ended the session\n$/,
+    err: /showing only the latest 1/,
+  })
+})
+
+t.test('runs says when failed attempts are missing, and gives a running attempt no cause', async (t) => {
+  const { cluster, run } = await clusterFor(t)
+  const post = (action: string, body: object) => call(`${cluster.endpoints[0]}/v1/locks/flaky/${action}`, { body })
+  const attempt = async () => (await post('acquire', { once: 'monday', maxAttempts: 30 })).body['token']
+  const fail = async () => post('release', { token: await attempt(), outcome: 'failed', cause: 'no disk' })
+  for (let failures = 0; failures < 20; failures++) await fail()
+  t.equal((await run('runs', 'flaky', '--failures')).err, '')
+  await fail()
+  t.match((await run('runs', 'flaky', '--failures')).err, /run monday before attempt 2 are no longer recorded/)
+  await attempt()
+  t.match((await run('runs', 'flaky')).out, /^monday +running +22 of 30 .* -$/m)
 })
 
 t.test('history and ls follow pages that end early', async (t) => {

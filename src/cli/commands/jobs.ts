@@ -138,6 +138,9 @@ async function listRuns(cluster: Cluster, job: string, flags: RunsFlags): Promis
           { cellMax },
         ),
   )
+  for (const { name, failures: [oldest] = [] } of flags.failures ? runs : [])
+    if (oldest !== undefined && oldest.attempt > 1)
+      output.remark(`the attempts of run ${printable(name)} before attempt ${oldest.attempt} are no longer recorded`)
   remarkOnState(output, first ?? {})
   if (isCut) output.remark(`showing only the latest ${flags.limit}; increase --limit to see more`)
 }
@@ -240,7 +243,7 @@ function runRow(run: RunInfo | null, stateOfJob: string | null = null): readonly
   if (run === null) return runHeader.map((title) => (title === 'STATE' ? stateOfJob : null))
   const { name, state, attempt, maxAttempts, startedAt, endedAt, endedBy = 'released', failures } = run
   const how = endedBy === 'released' ? state : `${state} (${endedBy})`
-  const failure = state === 'done' ? undefined : failures?.at(-1)
+  const failure = state === 'done' || state === 'running' ? undefined : failures?.at(-1)
   const took = endedAt === undefined ? null : durationText(Date.parse(endedAt) - Date.parse(startedAt))
   return [
     name,

@@ -64,8 +64,8 @@ export function waiterCount({ queueLength, severalCount = 0 }: LockSummary): num
   return queueLength + severalCount
 }
 
-function expiryText({ expiresInMs, neverExpires }: Holder): string {
-  return neverExpires === true ? 'never' : `in ${durationText(expiresInMs)}`
+function expiryText({ expiresInMs, neverExpires, revoked }: Holder): string {
+  return neverExpires === true ? 'never' : `in ${durationText(expiresInMs)}${revoked === true ? ' (revoked)' : ''}`
 }
 
 export function holderState(holder: Holder): string | null {
@@ -226,7 +226,7 @@ export function sessionRow({
 export function sessionLines({ holds, waits, ...facts }: SessionStatus): readonly string[] {
   const lines = [...tableLines(sessionHeader, [sessionRow({ ...facts, requests: holds.length + waits.length })])]
   if (facts.metadata !== null) lines.push('', ...tableLines(['METADATA'], [[JSON.stringify(facts.metadata)]]))
-  const held = byName(holds).map(({ lock, token }) => [lock, token])
+  const held = byName(holds).map(({ lock, token, revoked }) => [lock, revoked === true ? `${token} (revoked)` : token])
   if (held.length > 0) lines.push('', ...tableLines(['HOLDS', 'TOKEN'], held, { cellMax }))
   const awaited = byName(waits).map(({ lock, position, sequence }) => [lock, position, sequence])
   if (awaited.length > 0) lines.push('', ...tableLines(['WAITS FOR', 'POSITION', 'SEQUENCE'], awaited, { cellMax }))

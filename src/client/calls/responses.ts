@@ -222,7 +222,7 @@ const sessionFields = {
 export const isSessionView = acceptingApiType<Static<typeof api.SessionView>>()(
   shapeOf({
     ...sessionFields,
-    holds: listOf(shapeOf({ lock: isString, token: isCount })),
+    holds: listOf(shapeOf({ lock: isString, token: isCount, revoked: revocation.revoked })),
     waits: listOf(shapeOf({ lock: isString, sequence: isCount, position: isCount })),
   }),
 )
