@@ -11,8 +11,10 @@ import {
   get,
   isProblem,
   lockPath,
+  openSession,
   post,
   release,
+  remove,
   tokenOf,
 } from '../../support/http/calling.ts'
 import { LineClient } from '../mux/line-client.ts'
