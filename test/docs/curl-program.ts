@@ -1,6 +1,10 @@
-// Runs the shell blocks of the HTTP guide. A test replaces only their addresses, and the steps of the complete program.
+// Runs the shell blocks of the HTTP guide, and the example `curl` to which it links. A test replaces only their
+// addresses, and the steps of the example.
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Test } from 'tap'
+import { root } from '../support/compiled.ts'
 import { printedCode } from '../support/docs/printed.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { until } from '../support/processes/process-cluster.ts'
@@ -8,22 +12,31 @@ import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 export const page = 'docs/guides/http.md'
 
-/** Returns the block below a heading. If there are fewer endpoints than printed nodes, they are used again. */
-export function blockBelow(heading: string, endpoints: readonly string[]): string {
+/** If there are fewer endpoints than printed nodes, they are used again. */
+export function withEndpoints(program: string, endpoints: readonly string[]): string {
   const endpointOf = (_: string, node: string): string => endpoints[(Number(node) - 1) % endpoints.length] ?? ''
-  return printedCode({ page, heading, language: 'sh' }).replaceAll(/http:\/\/127\.0\.0\.1:710(\d)/g, endpointOf)
+  return program.replaceAll(/http:\/\/127\.0\.0\.1:710(\d)/g, endpointOf)
 }
 
-/** Returns the complete program, with these commands as its steps instead of the printed ones. */
+export function blockBelow(heading: string, endpoints: readonly string[]): string {
+  return withEndpoints(printedCode({ page, heading, language: 'sh' }), endpoints)
+}
+
+export function curlProgram(endpoints: readonly string[]): string {
+  const example = readFileSync(join(root, 'examples/curl/start.sh'), 'utf8')
+  return `unset HOLDFAST_ENDPOINTS\n${withEndpoints(example, endpoints)}`
+}
+
+/** Returns the example, with these commands as its steps instead of its own. */
 export function programWith(endpoints: readonly string[], steps: readonly string[]): string {
   return programEndingWith(endpoints, steps.map((step) => `step ${step}`).join('\n'))
 }
 
-/** Returns the complete program, with these lines instead of the printed steps. */
+/** Returns the example, with these lines instead of its steps. */
 export function programEndingWith(endpoints: readonly string[], lines: string): string {
-  const program = blockBelow('A complete program', endpoints)
+  const program = curlProgram(endpoints)
   const stepsAt = program.indexOf('\nstep echo')
-  if (stepsAt === -1) throw new Error(`the program in ${page} has no steps`)
+  if (stepsAt === -1) throw new Error('the example has no steps')
   return `${program.slice(0, stepsAt)}\n${lines}\n`
 }
 

@@ -1,4 +1,4 @@
-// Tests how the program of the HTTP guide supervises its steps: with the tools of other distributions, in a pipeline and
+// Tests how the example `curl` supervises its steps: with the tools of other distributions, in a pipeline and
 // at a terminal. http-guide.process.test.ts has its calls.
 import { execFileSync } from 'node:child_process'
 import { symlinkSync, writeFileSync } from 'node:fs'

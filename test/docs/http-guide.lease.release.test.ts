@@ -1,4 +1,4 @@
-// Runs the program of the HTTP guide in the cases that outlast its printed TTL of 30 seconds.
+// Runs the example `curl` in the cases that outlast its TTL of 30 seconds.
 import t from 'tap'
 import type { Test } from 'tap'
 import { LockClient } from '../../src/client/index.ts'

@@ -1,4 +1,5 @@
-// Runs the shell blocks of the HTTP guide. The cases that outlast a TTL are in http-guide.lease.release.test.ts.
+// Runs the shell blocks of the HTTP guide, and the example `curl`, which the titles call the program.
+// The cases that outlast a TTL are in http-guide.lease.release.test.ts.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -9,7 +10,7 @@ import { root } from '../support/compiled.ts'
 import { printedCode } from '../support/docs/printed.ts'
 import { freePort, until } from '../support/processes/process-cluster.ts'
 import { FaultProxy } from '../support/proxies/fault-proxy.ts'
-import { blockBelow, openStep, page, programWith, startScript } from './curl-program.ts'
+import { blockBelow, curlProgram, openStep, page, programWith, startScript } from './curl-program.ts'
 
 t.setTimeout(300_000)
 // The cases mostly wait for the timeouts of curl.
@@ -44,7 +45,6 @@ async function startProxy(t: Test, endpoint = ''): Promise<FaultProxy> {
 }
 
 const firstBlock = 'Acquire, renew and release a lock'
-const program = 'A complete program'
 /** Curl's messages about the nodes that the program has left. */
 const onlyCurlErrors = /^(curl: .*\n)*$/
 const unused = { holders: [], queueLength: 0 }
@@ -79,7 +79,7 @@ t.test('the program waits through a 202, runs its steps and releases', async (t)
   const { client, endpoints, inspect, untilQueued } = await startCluster(t)
   const lock = await client.acquire('report')
   // The trace shows the statuses that the script has seen.
-  const script = startScript(t, `set -x\n${blockBelow(program, endpoints)}`)
+  const script = startScript(t, `set -x\n${curlProgram(endpoints)}`)
   await untilQueued()
   await until('the script has seen a 202', async () => script.output.err.includes('[[ 202 == 202 ]]'))
   t.equal(script.output.out, '')
@@ -92,7 +92,7 @@ t.test('the program fails if the lock stays busy, and leaves the queue', async (
   const { client, endpoints, inspect } = await startCluster(t)
   const { token } = await client.acquire('report')
   // Bash counts its seconds from this value, so the minute is almost over.
-  const script = startScript(t, blockBelow(program, endpoints), { SECONDS: '59' })
+  const script = startScript(t, curlProgram(endpoints), { SECONDS: '59' })
   t.match(await script.ended, { code: 1, out: '', err: /^not acquired: 202/ })
   t.match(await inspect(), { holders: [{ token }], queueLength: 0 })
 })
@@ -100,7 +100,7 @@ t.test('the program fails if the lock stays busy, and leaves the queue', async (
 t.test('the program shows the error of a dead first node, and moves on', async (t) => {
   const { endpoints, inspect } = await startCluster(t)
   const dead = `http://127.0.0.1:${await freePort()}`
-  t.match(await startScript(t, blockBelow(program, [dead, ...endpoints])).ended, {
+  t.match(await startScript(t, curlProgram([dead, ...endpoints])).ended, {
     code: 0,
     out: bothSteps,
     err: /^curl: \(7\) /,
@@ -112,7 +112,7 @@ t.test('the program moves on from a hung first node, and finds the grant whose r
   const { endpoints, inspect } = await startCluster(t)
   const hung = await startProxy(t, endpoints[0])
   hung.back = { kind: 'cut' }
-  const result = await startScript(t, blockBelow(program, [hung.url, ...endpoints])).ended
+  const result = await startScript(t, curlProgram([hung.url, ...endpoints])).ended
   t.match(result, { code: 0, out: bothSteps, err: onlyCurlErrors })
   t.match(result.out, /token \d{13}000\n/, 'the first token of a cluster is a whole millisecond')
   t.match(await inspect(), unused)
@@ -121,7 +121,7 @@ t.test('the program moves on from a hung first node, and finds the grant whose r
 t.test('the program gets the lock although it waits at a node that is cut off from the leader', async (t) => {
   const { client, endpoints, cutOff } = await startWithFollowerFirst(t)
   const lock = await client.acquire('report')
-  const script = startScript(t, blockBelow(program, endpoints))
+  const script = startScript(t, curlProgram(endpoints))
   await until('the script is queued', async () => (await client.inspect('report')).queueLength === 1)
   await using _partition = cutOff()
   await lock.release()
@@ -157,7 +157,7 @@ for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const)
 t.test('after SIGTERM, a waiting program leaves the queue', async (t) => {
   const { client, endpoints, inspect, untilQueued } = await startCluster(t)
   const { token } = await client.acquire('report')
-  const script = startScript(t, blockBelow(program, endpoints))
+  const script = startScript(t, curlProgram(endpoints))
   await untilQueued()
   script.child.kill('SIGTERM')
   t.match(await script.ended, { code: 1, out: '' })
@@ -188,7 +188,7 @@ t.test('the program starts no step if the machine was suspended while a renewal 
   const { endpoints } = await startCluster(t)
   const suspension = `echo '100.00 0' >uptime
     curl() { command curl "$@" || return; if [[ $* == */renew ]]; then echo '129.50 0' >uptime; fi; }`
-  const printed = withSettings(blockBelow(program, endpoints), { '/proc/uptime': 'uptime' })
+  const printed = withSettings(curlProgram(endpoints), { '/proc/uptime': 'uptime' })
   t.match(await startScript(t, `${suspension}\n${printed}`).ended, { code: 1, out: '', err: /^deadline passed/ })
 })
 
@@ -196,7 +196,7 @@ t.test('the program starts again with a new ID if the grant of its request has a
   const { endpoints } = await startCluster(t)
   const earlierGrant = `call $(($(now) + 30000)) POST acquire "{\\"requestId\\":\\"$id\\",\\"ttlMs\\":30000}"
     call $(($(now) + 30000)) POST release "$(jq '{token}' <<<"$body")"`
-  const printed = withSettings(blockBelow(program, endpoints), { 'trap cancel EXIT': earlierGrant })
+  const printed = withSettings(curlProgram(endpoints), { 'trap cancel EXIT': earlierGrant })
   t.match(await startScript(t, `set -x\n${printed}`).ended, { code: 0, out: bothSteps, err: /status=409/ })
 })
 
@@ -217,7 +217,7 @@ t.test('the program skips a node of another cluster, and leaves its lock alone',
 
 t.test('the program encodes its name, and gives back a lock with another name', async (t) => {
   const { client, endpoints } = await startCluster(t)
-  const printed = withSettings(blockBelow(program, endpoints), { 'lock=report': `lock='jobs/café 100%'` })
+  const printed = withSettings(curlProgram(endpoints), { 'lock=report': `lock='jobs/café 100%'` })
   t.match(await startScript(t, printed).ended, { code: 0, out: bothSteps })
   const encodedTwice = withSettings(printed, { '|@uri': '|@uri|@uri' })
   t.match(await startScript(t, encodedTwice).ended, { code: 1, out: '', err: /^not acquired: 200/ })
