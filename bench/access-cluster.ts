@@ -8,7 +8,7 @@ import type { Node } from './cluster.ts'
 import { writeCredentials } from './credentials.ts'
 
 /** TLS covers both the client port and the links between the nodes. */
-export type Access = 'plain HTTP' | 'TLS' | 'TLS and keys'
+export type Access = 'plaintext' | 'TLS' | 'TLS and keys'
 
 export interface AccessCluster extends AsyncDisposable {
   readonly pids: readonly number[]
@@ -18,7 +18,7 @@ export interface AccessCluster extends AsyncDisposable {
 }
 
 export async function startAccessCluster(access: Access, build: Build): Promise<AccessCluster> {
-  const hasTls = access !== 'plain HTTP'
+  const hasTls = access !== 'plaintext'
   const hasKeys = access === 'TLS and keys'
   const { key, ...hashed } = createKey()
   const { tlsFlags, accessFile, caFile } = await writeCredentials({ bench: { hold: ['bench/'], keys: [hashed] } })

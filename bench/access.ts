@@ -1,4 +1,4 @@
-// `npm run bench -- access` measures each client's throughput with TLS and access keys, as a ratio to plain HTTP in the
+// `npm run bench -- access` measures each client's throughput with TLS and access keys, as a ratio to plaintext in the
 // same round. The method is that of peers/languages.ts, but each client gets new clusters, and keeps one process for each
 // of them, so that its connections are open and its code is compiled. Each `--build` runs with its own client libraries.
 import { startAccessCluster } from './access-cluster.ts'
@@ -49,7 +49,7 @@ export async function measureAccess(settings: Settings, collector: Collector): P
 /** The fastest client also runs without keys, which shows what access control costs the nodes. */
 function variantsOf(library: Library, builds: readonly Build[]): readonly Variant[] {
   const accesses: readonly Access[] =
-    library === nodeLibrary ? ['plain HTTP', 'TLS', 'TLS and keys'] : ['plain HTTP', 'TLS and keys']
+    library === nodeLibrary ? ['plaintext', 'TLS', 'TLS and keys'] : ['plaintext', 'TLS and keys']
   return accesses.flatMap((access) => builds.map((build) => ({ access, build })))
 }
 
@@ -77,7 +77,7 @@ async function compare(
       const figures = figuresOf(trial)
       collector.add(loadOf(trial), {
         ...figures,
-        ...ratioOf(figures, 'plain HTTP', figuresOf({ ...trial, access: 'plain HTTP' })),
+        ...ratioOf(figures, 'plaintext', figuresOf({ ...trial, access: 'plaintext' })),
         ...(otherBuild && ratioOf(figures, otherBuild.name, figuresOf({ ...trial, build: otherBuild }))),
       })
     }

@@ -87,7 +87,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   access: {
     measure: measureAccess,
-    about: "each client with TLS and access keys, beside plain HTTP; --only Node.js, Python, Go, Java or 'C = 64'",
+    about: "each client with TLS and access keys, beside plaintext; --only Node.js, Python, Go, Java or 'C = 64'",
     defaults: { rounds: 5, loadSeconds: 1 },
     present: printTable('Client', 'Callers', 'Access', 'System'),
   },

@@ -12,7 +12,6 @@ export const sections = [
   'languages',
   'java',
   'access',
-  'cold',
   'deployment',
   'failover',
   'slow-leader',
@@ -43,8 +42,6 @@ export function blocksOf(section: Section, report: Report): Blocks {
       return { java: block(throughputTable(report)) }
     case 'access':
       return { access: block(accessTable(report)) }
-    case 'cold':
-      return { cold: block(tableOf(only(report, ['pairs', 'p50', 'p99']), ['Cluster'])) }
     case 'deployment': {
       const roundTrip = rounded(medianOf(report, relayLoad, 'round trip'))
       const table = tableOf(only(report, ['p50', 'p99', 'handover']), ['Application at', 'System'])
@@ -97,7 +94,7 @@ function costTable(report: Report): string {
 
 function accessTable(report: Report): string {
   const suffix = ', TLS and keys, Holdfast'
-  const figures = only(report, ['pairs', 'ratio to plain HTTP'])
+  const figures = only(report, ['pairs', 'ratio to plaintext'])
     .figures.filter(({ load }) => load.endsWith(suffix))
     .map((measurement) => ({ ...measurement, load: measurement.load.slice(0, -suffix.length) }))
   return tableOf({ ...report, figures }, ['Client', 'Callers'])

@@ -54,7 +54,7 @@ async function measureThinBursts(settings: Settings, collector: Collector): Prom
 }
 
 async function measureHolderBursts({ builds, rounds, isWanted }: Settings, collector: Collector): Promise<void> {
-  const trials = (['plain HTTP', 'TLS and keys'] as const)
+  const trials = (['plaintext', 'TLS and keys'] as const)
     .flatMap((access) =>
       builds.map((build) => ({ access, build, load: `1,500 holders with ${access}, ${build.name}` })),
     )

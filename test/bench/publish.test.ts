@@ -51,8 +51,8 @@ t.test('a load is abandoned after three failed attempts in a row', async (t) => 
 
 t.test('the table of TLS and access keys has only the secured clusters', async (t) => {
   const collector = new Collector()
-  collector.add('Go, C = 64, plain HTTP, Holdfast', { pairs: [500, '/s'], 'ratio to plain HTTP': [1, ''] })
-  collector.add('Go, C = 64, TLS and keys, Holdfast', { pairs: [400, '/s'], 'ratio to plain HTTP': [0.8, ''] })
+  collector.add('Go, C = 64, plaintext, Holdfast', { pairs: [500, '/s'], 'ratio to plaintext': [1, ''] })
+  collector.add('Go, C = 64, TLS and keys, Holdfast', { pairs: [400, '/s'], 'ratio to plaintext': [0.8, ''] })
   const { access } = blocksOf('access', collector.report(new Date(0)))
   t.match(access, /- \|\n\| Go +\| C = 64 +\| 400 +\| 0\.80 +\|\n\n/)
 })
