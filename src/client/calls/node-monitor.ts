@@ -8,14 +8,14 @@
 // connection-monitor.ts checks the connection on which a call waits, and `leaderMaxMs` in call.ts cuts an attempt at the leader
 // short. The table has the median seconds until the grant over nine seeds, with real nodes and transports in virtual time.
 //
-//   fault and call                  all three  no probes  no heartbeat  no leader timeout
-//   follower frozen, new call             0.5        4.0           0.5                0.5
-//   leader frozen, recent waiter          1.2        4.9           1.2                1.2
-//   leader frozen, older waiter           2.6        3.3           3.2                2.6
-//   leader partitioned, new call          1.2        1.2           1.2                3.0
+//   fault and call                  all three  no probes  no connection monitor  no leader timeout
+//   follower frozen, new call             0.5        4.0                    0.5                0.5
+//   leader frozen, recent waiter          1.2        4.9                    1.2                1.2
+//   leader frozen, older waiter           2.6        3.3                    3.2                2.6
+//   leader partitioned, new call          1.2        1.2                    1.2                3.0
 //
-// The heartbeat mainly serves load balancers, which these runs did not simulate. Measure these cases again before you
-// remove a detector or add a fourth.
+// The connection monitor mainly serves load balancers, which these runs did not simulate. Measure these cases again
+// before you remove a detector or add a fourth.
 import { elapsedMs } from '../shared/clock.ts'
 import type { Clock, Instant, Timer } from '../shared/clock.ts'
 import type { Trouble } from '../shared/types.ts'
