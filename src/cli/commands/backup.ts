@@ -41,9 +41,13 @@ export function addBackup(program: Command): void {
   withCluster(command, async (cluster, target: string, flags: BackupFlags) => {
     if (flags.data !== undefined)
       rejectFlags(command, ['--endpoints', '--header'], 'with --data, which contacts no node')
-    const saved = await save(cluster, target, flags).catch(rethrowAsFileFailure)
-    cluster.output.result(saved, () => [`${printable(saved.file)}: ${bytesText(saved.bytes)}`])
+    await saveBackup(cluster, target, flags)
   })
+}
+
+export async function saveBackup(cluster: Cluster, target: string, flags: BackupFlags): Promise<void> {
+  const saved = await save(cluster, target, flags).catch(rethrowAsFileFailure)
+  cluster.output.result(saved, () => [`${printable(saved.file)}: ${bytesText(saved.bytes)}`])
 }
 
 export function addVerifyBackup(program: Command): void {

@@ -42,17 +42,27 @@ export function addCanStop(program: Command): void {
     )
   withCluster(command, async (cluster, id: string, flags: CanStopFlags) => {
     const { output } = cluster
-    const until = performance.now() + flags.wait
-    let result = await check(cluster, id)
-    if (result instanceof Failure && flags.wait > 0) output.remark(`waiting: ${result.message}`)
-    while (result instanceof Failure && performance.now() < until) {
-      await sleep(pollMs)
-      result = await check(cluster, id)
-    }
-    if (result instanceof Failure) throw result
+    const onWait = ({ message }: Failure): void => output.remark(`waiting: ${message}`)
+    const result = await waitUntilStoppable(cluster, id, { waitMs: flags.wait, onWait })
     const { remaining, voters } = result
     output.result(result, () => [`${printable(id)} can be stopped: ${remaining} of ${voters} voters remain available`])
   })
+}
+
+export async function waitUntilStoppable(
+  cluster: Cluster,
+  id: string,
+  { waitMs, onWait }: { readonly waitMs: number; readonly onWait?: (obstacle: Failure) => void },
+): Promise<SafeStop> {
+  const until = performance.now() + waitMs
+  let result = await check(cluster, id)
+  if (result instanceof Failure && waitMs > 0) onWait?.(result)
+  while (result instanceof Failure && performance.now() < until) {
+    await sleep(pollMs)
+    result = await check(cluster, id)
+  }
+  if (result instanceof Failure) throw result
+  return result
 }
 
 /** Returns a `Failure` if waiting may help, and throws one otherwise. */

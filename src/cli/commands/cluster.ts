@@ -50,11 +50,14 @@ export function addReplaceDisk(program: Command): void {
     .argument('<id>', 'member ID')
     .argument('<disk-id>', 'ID (incarnation) of the new disk, from the node log')
   withCluster(command, async (cluster, id: string, incarnation: string) => {
-    await requireOneCluster(cluster)
-    const path = `/v1/cluster/members/${encodeURIComponent(id)}/replace`
-    const response = await sendAdminRequest(cluster, path, { incarnation }, isRecord)
+    const response = await replaceDisk(cluster, id, incarnation)
     cluster.output.result(response, () => [`registered the new disk of ${id}. If the node has exited, start it again`])
   })
+}
+
+export async function replaceDisk(cluster: Cluster, id: string, incarnation: string): Promise<unknown> {
+  await requireOneCluster(cluster)
+  return sendAdminRequest(cluster, `/v1/cluster/members/${encodeURIComponent(id)}/replace`, { incarnation }, isRecord)
 }
 
 /**

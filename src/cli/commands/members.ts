@@ -11,7 +11,7 @@ import type { ConnectionFlags } from '../common/flags.ts'
 import { checkAdmitted, checkOneCluster, surveyNodes } from '../common/nodes.ts'
 import { bytesText, printable, tableLines } from '../output/table.ts'
 
-interface ChangeFlags extends ConnectionFlags {
+interface ChangeFlags {
   readonly force: boolean
 }
 
@@ -40,7 +40,7 @@ export function addMembers(program: Command): void {
     .description('add a node that was started with --join, by its peer address, and wait until it is a voter')
     .option('--force', 'add the node even if a member is unreachable', false)
     .option('--wait <duration>', 'how long to wait for the node to catch up (default: 10m)', durationOrForever)
-    .action(clusterAction(add))
+    .action(clusterAction(addMember))
   subcommand('remove <id>', 'remove n2')
     .description('remove a member, whether or not it is running')
     .option(
@@ -48,7 +48,7 @@ export function addMembers(program: Command): void {
       'remove the member even if the cluster loses quorum; no lock is granted until quorum returns',
       false,
     )
-    .action(clusterAction(remove))
+    .action(clusterAction(removeMember))
   subcommand('move <id> <address>', 'move n3 10.0.1.3:7200')
     .description('change the peer address of a member that was restarted elsewhere with its data')
     .option('--force', 'change the address even if the member is not reachable there yet', false)
@@ -87,7 +87,7 @@ async function list(cluster: Cluster, _flags: ConnectionFlags, { args: [verb] }:
   if (self !== leader) output.remark(`no leader responded; showing the view of ${self}, which may be stale`)
 }
 
-async function add(
+export async function addMember(
   cluster: Cluster,
   id: string,
   address: string,
@@ -120,7 +120,7 @@ async function add(
   )
 }
 
-async function remove(cluster: Cluster, id: string, flags: ChangeFlags): Promise<void> {
+export async function removeMember(cluster: Cluster, id: string, flags: ChangeFlags): Promise<void> {
   const changed = await change(cluster, flags, `/${encodeURIComponent(id)}/remove`, {}).catch((cause: unknown) => {
     if (!flags.force || !(cause instanceof Failure) || cause.ending !== 'outcome_unknown') throw cause
     const consequence = 'If the remaining voters have no quorum, no lock is granted or renewed until quorum returns'
@@ -182,7 +182,7 @@ function faultToleranceText(voters: number, down: readonly string[]): string {
  * Returns the leader's view of the cluster, or else that of the most up-to-date node, or null if no member responds.
  * Fails if the nodes belong to different clusters.
  */
-async function bestView(cluster: Cluster): Promise<ClusterStatus | null> {
+export async function bestView(cluster: Cluster): Promise<ClusterStatus | null> {
   const nodes = await surveyNodes(cluster, responseMaxMs)
   checkAdmitted(nodes)
   const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))

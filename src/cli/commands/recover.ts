@@ -149,7 +149,7 @@ export function addQuarantine(program: Command): void {
 
 type Quarantine = Partial<NonNullable<ClusterStatus['quarantine']>> & { readonly remainingMs: number }
 
-function quarantineLines({ remainingMs, allLocksMs = remainingMs, scopes = [] }: Quarantine): readonly string[] {
+export function quarantineLines({ remainingMs, allLocksMs = remainingMs, scopes = [] }: Quarantine): readonly string[] {
   if (remainingMs === 0) return ['the cluster is not in quarantine']
   if (allLocksMs === remainingMs) return [`the quarantine ends in ${durationText(remainingMs)}`]
   return [
@@ -160,7 +160,7 @@ function quarantineLines({ remainingMs, allLocksMs = remainingMs, scopes = [] }:
   ]
 }
 
-async function readQuarantine(cluster: Cluster): Promise<Quarantine> {
+export async function readQuarantine(cluster: Cluster): Promise<Quarantine> {
   const view = bestInformed(await requireLeader(cluster))?.view ?? (await cluster.operations.cluster())
   if (view.isLoaded === false)
     throw new Failure('unreachable', `${printable(view.self)} has not loaded its data yet. Retry when it is ready`)

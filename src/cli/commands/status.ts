@@ -9,9 +9,9 @@ import type { Environment, Pause } from '../../client/internal.ts'
 import { durationText } from '../output/durations.ts'
 import { expiryRemarks } from '../common/certificate-expiry.ts'
 import { withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
 import { withExamples } from '../common/flags.ts'
-import type { ConnectionFlags } from '../common/flags.ts'
 import {
   configErrorRemarks,
   differenceRemarks,
@@ -39,40 +39,42 @@ export function addStatus(program: Command): void {
       'Show the status that each node reports. Exits with 0 if all nodes that respond belong to one cluster, its leader has a quorum, no access file or certificate has failed to reload, and all nodes have the same access configuration. Through an endpoint with a path prefix, a node that the gateway did not choose is shown as `behind gateway`, or as `not connected` if only followers responded and none reaches it.',
     )
     .option('--strict', 'also fail during a migration, while only some nodes have --access report', false)
-  withCluster(command, async (cluster, flags: ConnectionFlags & { strict: boolean }) => {
-    const { environment, output } = cluster
-    const timeoutMs = Math.min(responseMaxMs, flags.timeout)
-    const nodes = await queryNodes(environment, { endpoints: flags.endpoints, timeoutMs })
-    const notJoinedReasons = await Promise.all(nodes.map((node) => whyNotJoined(environment, node, timeoutMs)))
-    const [configs, pauses, expiries] = await Promise.all([
-      readMemberConfigs(environment, nodes, timeoutMs),
-      queryPauses(environment, nodes, timeoutMs),
-      expiryRemarks(cluster, nodes, timeoutMs),
-    ])
-    const configErrors = configErrorRemarks(configs)
-    const differences = differenceRemarks(configs)
-    const leader = leaderOf(nodes)
-    output.result({ leader, nodes, pauses }, () => statusLines(nodes))
-    for (const remark of nodes.flatMap(shortageRemarks)) output.remark(remark)
-    for (const remark of nodes.flatMap(slownessRemarks)) output.remark(remark)
-    for (const remark of limitRemarks(nodes, leader)) output.remark(remark)
-    for (const remark of quarantineRemarks(nodes, leader)) output.remark(remark)
-    for (const remark of pauseRemarks(pauses, leader)) output.remark(remark)
-    const upgrade = upgradeRemark(nodes)
-    if (upgrade !== null) output.remark(upgrade)
-    for (const remark of accessRemarks(nodes)) output.remark(remark)
-    for (const remark of [...expiries, ...differences, ...configErrors]) output.remark(remark)
-    checkOneCluster(nodes)
-    const isClosed = nodes.some((node) => node.kind === 'silent' && node.why === 'no access file')
-    if (leader !== null && (isClosed || configErrors.length > 0)) throw new Failure('misconfigured', notInForce)
-    const isInconsistent = differences.length > 0 && (flags.strict || !isAccessMigration(configs))
-    if (leader !== null && isInconsistent) throw new Failure('misconfigured', notTheSame)
-    if (leader !== null) return
-    checkAdmitted(nodes)
-    for (const remark of notLoadedRemarks(nodes)) output.remark(remark)
-    for (const remark of notJoinedReasons.flat()) output.remark(remark)
-    throw new Failure('unreachable', whyNoLeader(nodes))
-  })
+  withCluster(command, showStatus)
+}
+
+export async function showStatus(cluster: Cluster, { strict }: { readonly strict: boolean }): Promise<void> {
+  const { environment, flags, output } = cluster
+  const timeoutMs = Math.min(responseMaxMs, flags.timeout)
+  const nodes = await queryNodes(environment, { endpoints: flags.endpoints, timeoutMs })
+  const notJoinedReasons = await Promise.all(nodes.map((node) => whyNotJoined(environment, node, timeoutMs)))
+  const [configs, pauses, expiries] = await Promise.all([
+    readMemberConfigs(environment, nodes, timeoutMs),
+    queryPauses(environment, nodes, timeoutMs),
+    expiryRemarks(cluster, nodes, timeoutMs),
+  ])
+  const configErrors = configErrorRemarks(configs)
+  const differences = differenceRemarks(configs)
+  const leader = leaderOf(nodes)
+  output.result({ leader, nodes, pauses }, () => statusLines(nodes))
+  for (const remark of nodes.flatMap(shortageRemarks)) output.remark(remark)
+  for (const remark of nodes.flatMap(slownessRemarks)) output.remark(remark)
+  for (const remark of limitRemarks(nodes, leader)) output.remark(remark)
+  for (const remark of quarantineRemarks(nodes, leader)) output.remark(remark)
+  for (const remark of pauseRemarks(pauses, leader)) output.remark(remark)
+  const upgrade = upgradeRemark(nodes)
+  if (upgrade !== null) output.remark(upgrade)
+  for (const remark of accessRemarks(nodes)) output.remark(remark)
+  for (const remark of [...expiries, ...differences, ...configErrors]) output.remark(remark)
+  checkOneCluster(nodes)
+  const isClosed = nodes.some((node) => node.kind === 'silent' && node.why === 'no access file')
+  if (leader !== null && (isClosed || configErrors.length > 0)) throw new Failure('misconfigured', notInForce)
+  const isInconsistent = differences.length > 0 && (strict || !isAccessMigration(configs))
+  if (leader !== null && isInconsistent) throw new Failure('misconfigured', notTheSame)
+  if (leader !== null) return
+  checkAdmitted(nodes)
+  for (const remark of notLoadedRemarks(nodes)) output.remark(remark)
+  for (const remark of notJoinedReasons.flat()) output.remark(remark)
+  throw new Failure('unreachable', whyNoLeader(nodes))
 }
 
 function whyNoLeader(nodes: readonly NodeStatus[]): string {
