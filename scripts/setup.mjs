@@ -1,12 +1,12 @@
 // Builds the checkout: installs packages if the lock file has changed, then compiles what has changed. Concurrent runs
-// wait for each other. With --no-compile it only installs. A build that is up to date is not written to, so it may be
-// read-only.
+// wait for each other. With --no-compile it only installs, and with --local-cluster-only it builds only the program behind
+// cluster.sh, without checking types. A build that is up to date is not written to, so it may be read-only.
 import { spawnSync } from 'node:child_process'
 import { existsSync, openSync, readdirSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isInstalled } from './installed.mjs'
-import { bundlePrograms } from './pack/program-bundles.mjs'
+import { bundleLocalCluster, bundlePrograms } from './pack/program-bundles.mjs'
 import { exitCodeOf } from './programs.mjs'
 import { isWritable } from './writable.mjs'
 
@@ -21,7 +21,8 @@ lockCheckout()
 // These handlers run only after the current program has ended, so the lock is not released while that still writes.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
 if (!isInstalled()) install()
-if (!process.argv.includes('--no-compile')) await compile()
+if (process.argv.includes('--local-cluster-only')) await bundleLocalCluster()
+else if (!process.argv.includes('--no-compile')) await compile()
 
 /**
  * Takes the kernel's lock on this directory, which ends with the process even if that is killed. Node.js has no `flock`,

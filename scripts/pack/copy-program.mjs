@@ -8,7 +8,7 @@ import { cliDirectory, writeCodeCaches } from './program-bundles.mjs'
 const own = ['package.json', 'LICENSE', 'build/src', 'build/bundled', 'src/console']
 const unneeded = [
   /\.(map|[cm]?ts|cc|gyp)$/,
-  /^build\/(src\/testing|bundled\/lib\/testing\.mjs)$/,
+  /^build\/(src\/testing|bundled\/local|bundled\/lib\/testing\.mjs)$/,
   // These may be for another Node.js.
   /^build\/bundled\/cli\/.*\.cache$/,
   // This page is for contributors, and its links need the source tree.

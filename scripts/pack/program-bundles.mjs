@@ -38,7 +38,8 @@ export const bundling = {
 }
 
 export async function bundlePrograms() {
-  await Promise.all([bundleNode(), bundleCronWorker(), bundleCli(), bundleLibraries(), bundleConsolePackages()])
+  const bundlers = [bundleNode, bundleCronWorker, bundleCli, bundleLocalCluster, bundleLibraries, bundleConsolePackages]
+  await Promise.all(bundlers.map((bundler) => bundler()))
   // The caches only save time, and a read-only build may have those of another Node.js or another path.
   if (isWritable(cliDirectory)) writeCodeCaches('.')
   copySwaggerUi()
@@ -115,6 +116,11 @@ function bundleNode() {
   }
   const options = { entryPoints, sourcemap: true, sourcesContent: false }
   return bundleProgram('build/bundled/node', options, leaveOutPackages)
+}
+
+/** The program behind `cluster.sh`. */
+export function bundleLocalCluster() {
+  return bundleProgram('build/bundled/local', { entryPoints: ['src/local/script/main.ts'] }, leaveOutPackages)
 }
 
 /** A node starts this thread from text that it has read earlier, so the bundle includes its packages. */

@@ -1,23 +1,18 @@
 // Tests log output: how `./cluster.sh logs` formats it, and that a node survives a closed pipe.
 import { ClusterNode, ProcessCluster } from '../support/processes/process-cluster.ts'
-import { spawnSync } from 'node:child_process'
-import { join } from 'node:path'
 import t from 'tap'
-import { build, root } from '../support/compiled.ts'
+import { formatForTerminal } from '../../src/local/script/logs.ts'
 
 t.test('on a terminal, log lines have level names, readable times and no control characters', async (t) => {
-  build()
   const lines = [
     { level: 30, time: 0, node: 'n1', msg: 'started' },
     { level: 40, time: 1500, node: 'n1', detail: 'x', msg: 'refused \u001b[2J\u009b1m' },
   ]
-  const input = [...lines.map((line) => JSON.stringify(line)), 'Killed', ''].join('\n')
-  const { stdout } = spawnSync(process.execPath, [join(root, 'scripts/cluster-logs.mjs')], { input, encoding: 'utf8' })
-  t.same(stdout.split('\n'), [
+  const input = [...lines.map((line) => JSON.stringify(line)), 'Killed']
+  t.same(input.map(formatForTerminal), [
     '1970-01-01T00:00:00.000Z info  n1 started',
     '1970-01-01T00:00:01.500Z warn  n1 refused \\x1b[2J\\x9b1m {"detail":"x"}',
     'Killed',
-    '',
   ])
 })
 

@@ -60,7 +60,13 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
   // Commands that need the server load it with a dynamic import, so that the client package can leave it out.
   cli: {
     values: ['client/internal.ts', 'client/shared', 'access', 'storage/backup-checksum.ts', 'guard/internal.ts'],
-    types: ['api', 'tls/generate-certificates.ts', 'server/recover.ts'],
+    types: ['api', 'tls/generate-certificates.ts', 'server/recover.ts', 'local/dev.ts'],
+  },
+  local: {
+    values: [
+      ...['cli', 'client/internal.ts', 'server/exit-codes.ts', 'telemetry/log-lines.ts'],
+      ...['codec/frame.ts', 'node/links/frame.ts'],
+    ],
   },
   testing: {
     values: ['client', 'http', 'service', 'telemetry', 'node', 'storage', 'codec', 'lockfsm', 'raft', 'access'],
@@ -89,6 +95,7 @@ const layers: Record<string, string[]> = {
   'src/redis': ['protocol', 'scripts', 'commands'],
   'src/client': ['shared', 'calls', 'renewal', 'locks', 'jobs', 'watching', 'partitions'],
   'src/cli': ['output', 'common', 'supervise', 'commands'],
+  'src/local': ['machine', 'cluster', 'script'],
   'test/sim': [
     ...['engine', 'machines', 'scenario', 'coverage', 'checks', 'clients', 'world', 'faults', 'renewal', 'runner'],
     ...['calls', 'redis', 'liveness', 'workers', 'overload', 'histories', 'properties', 'core'],

@@ -17,7 +17,6 @@ import type { ExitReason } from './exit-codes.ts'
 import { Failure, failureOf } from './failures.ts'
 import { withConnection } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { withoutStoppedNodes } from './stopped-nodes.ts'
 import { Output } from '../output/output.ts'
 import { printable } from '../output/table.ts'
 
@@ -82,7 +81,7 @@ export class Cluster implements AsyncDisposable {
 
   /** Sends requests to single nodes, without retries. */
   get environment(): Environment {
-    return (this.#environment ??= withoutStoppedNodes(processEnvironment(this.#loadCredentials())))
+    return (this.#environment ??= processEnvironment(this.#loadCredentials()))
   }
 
   /** Whether a rejected key may still be replaced. */

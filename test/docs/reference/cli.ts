@@ -53,8 +53,8 @@ function formatCommand(command: Command, common: readonly Row[], earlier: readon
   if (command.name() === 'serve')
     return blocks(heading, summary, '[Configuration](configuration.md) lists all its flags.', examplesPart)
   const subcommands = subcommandsOf(command)
-  if (subcommands.length > 0)
-    return blocks(heading, summary, `Commands: ${subcommands.map(linkTo).join(', ')}.`, examplesPart)
+  const links = subcommands.length === 0 ? '' : `Commands: ${subcommands.map(linkTo).join(', ')}.`
+  if (links !== '' && command.options.length === 0) return blocks(heading, summary, links, examplesPart)
   const options = optionsOf(command).filter((row) => !common.some(isSameRow(row)))
   const { source, repeated } = repeatedOptions(options, earlier)
   const parameters = help
@@ -66,6 +66,7 @@ function formatCommand(command: Command, common: readonly Row[], earlier: readon
     table(['Argument or flag', 'Description'], [...parameters, ...options.filter((row) => !repeated.includes(row))]),
     source === undefined ? '' : `These flags work as in ${linkTo(source)}: ${flagsOf(repeated)}.`,
     describeMissing(common, command),
+    links,
     examplesPart,
     codeBlock('text', remarks),
   )
