@@ -14,6 +14,10 @@ if (name === '' || start === undefined) {
   process.exit(2)
 }
 
+// These need the other clients' sources or the development dependencies, which an installed package does not have.
+const needsClone = ['go-workers', 'guarded-row', 'java-workers', 'python-workers', 'redis-failover'].includes(name)
+if (needsClone) await import('../scripts/require-clone.mjs')
+
 const environment = { ...process.env }
 /** Cleanup functions for the temporary cluster and database. They run in reverse order. */
 const stops = []

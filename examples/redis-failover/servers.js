@@ -1,11 +1,11 @@
-// Starts the servers of the example on loopback, with the test suite's process helpers, and injects the faults.
-import { spawnSync } from 'node:child_process'
+// Starts the servers of the example on loopback, and injects the faults.
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { spawnForTest } from '../../build/test/support/processes/end-with-test.js'
-import { freePort, ProcessCluster, until } from '../../build/test/support/processes/process-cluster.js'
+import { findFreeBase } from '../../build/src/local/machine/ports.js'
+import { leaderOf, startCluster, until } from '../cluster.js'
 
 const host = '127.0.0.1'
 
@@ -17,6 +17,8 @@ export async function startRedis() {
   }
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-example-'))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
+  // By default, these signals end the process without an `exit` event.
+  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
   const durable = ['appendonly yes', 'appendfsync always', 'repl-diskless-sync-delay 0']
   const master = await startRedisServer(directory, durable)
   const replica = await startRedisServer(directory, [...durable, `replicaof ${host} ${master.port}`])
@@ -43,11 +45,12 @@ export async function startRedis() {
 }
 
 async function startRedisServer(directory, settings, ...flags) {
-  const port = await freePort()
+  const port = (await findFreeBase(1)) + 1
   const own = mkdtempSync(join(directory, 'server-'))
   const file = join(own, 'redis.conf')
   writeFileSync(file, [`bind ${host}`, `port ${port}`, `dir "${own}"`, ...settings, ''].join('\n'))
-  const child = spawnForTest('redis-server', [file, ...flags], { stdio: 'ignore' })
+  const child = spawn('redis-server', [file, ...flags], { stdio: 'ignore' })
+  process.prependOnceListener('exit', () => child.kill('SIGKILL'))
   const exited = once(child, 'exit')
   const send = (...words) => String(spawnSync('redis-cli', ['-h', host, '-p', String(port), ...words]).stdout)
   await until('Redis has started', async () => send('PING').includes('PONG'))
@@ -56,26 +59,20 @@ async function startRedisServer(directory, settings, ...flags) {
 
 /** Three nodes. The leader is the master, and the followers are its replicas. */
 export async function startHoldfast() {
-  let stop
-  const cluster = await ProcessCluster.prepare({ teardown: (cleanup) => (stop = cleanup) }, 3)
-  const sentinelPorts = []
-  for (const node of cluster.nodes) {
-    sentinelPorts.push(await freePort())
-    node.start({ redis: `${host}:${await freePort()}`, sentinel: `${host}:${sentinelPorts.at(-1)}` })
-  }
-  await Promise.all(cluster.nodes.map((node) => node.ready()))
-  const leader = await cluster.leader()
+  const cluster = await startCluster({ redis: true })
+  const leader = await leaderOf(cluster.nodes)
   const followers = cluster.nodes.filter((node) => node !== leader)
   return {
     // A new sentinel names its own node until it knows the leader's address, so the leader's sentinel comes first.
-    sentinelPorts: [leader, ...followers].map((node) => sentinelPorts[cluster.nodes.indexOf(node)]),
+    sentinelPorts: [leader, ...followers].map((node) => node.sentinelPort),
     stallReplicas(count) {
-      for (const follower of followers.slice(0, count)) follower.signal('SIGSTOP')
+      for (const follower of followers.slice(0, count)) follower.child.kill('SIGSTOP')
     },
     async killMaster() {
-      await leader.kill()
-      for (const follower of followers) follower.signal('SIGCONT')
+      leader.child.kill('SIGKILL')
+      await leader.exited
+      for (const follower of followers) follower.child.kill('SIGCONT')
     },
-    stop,
+    stop: cluster.stop,
   }
 }

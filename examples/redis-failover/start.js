@@ -2,7 +2,7 @@
 // master crashes, and Bob asks for the same lock. Redis confirms a write before its replica has it, so both get the
 // lock. Holdfast confirms a write only when a quorum has it.
 import assert from 'node:assert/strict'
-import { until } from '../../build/test/support/processes/process-cluster.js'
+import { until } from '../cluster.js'
 import { connect } from './client.js'
 import { startHoldfast, startRedis } from './servers.js'
 

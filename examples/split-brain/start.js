@@ -5,12 +5,12 @@
 //             +-- leader   |      |
 //     Carol --+            |   follower
 import assert from 'node:assert/strict'
+import { leaderOf, startCluster } from '../cluster.js'
 import { Client } from './client.js'
-import { Cluster } from './cluster.js'
 import { heading, narrate } from './narration.js'
 
-const cluster = await Cluster.start()
-const formerLeader = await cluster.leaderOf(cluster.nodes)
+const cluster = await startCluster({ faults: true })
+const formerLeader = await leaderOf(cluster.nodes)
 const majority = cluster.nodes.filter((node) => node !== formerLeader)
 const alice = new Client('Alice', formerLeader)
 const carol = new Client('Carol', formerLeader)
@@ -52,7 +52,7 @@ console.log('\nOnly the majority granted a lock, and there were never two holder
 
 /** @param {typeof cluster.nodes} nodes */
 async function narrateLeader(nodes) {
-  const leader = await cluster.leaderOf(nodes)
+  const leader = await leaderOf(nodes)
   const ids = nodes.map(({ id }) => id)
   narrate(ids.join(', '), `agree that ${leader.id} is the leader`)
 }

@@ -1,7 +1,7 @@
 // Checks the contents of the packed tarball. git.release.test.ts covers packing a clone that was never built.
 import { execFileSync } from 'node:child_process'
-import { readdirSync, readFileSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
 import t from 'tap'
 import { deadLinks, pagesIn } from '../support/docs/links.ts'
 import { root } from '../support/compiled.ts'
@@ -56,6 +56,22 @@ for (const [name, tarball] of Object.entries({ holdfast: fullTarball, 'holdfast-
     t.same(deadLinks(directory), [], 'a linked file must be in `files` of package.json')
   })
 }
+
+t.test('every file that a packed example imports is packed too', async (t) => {
+  const { directory } = createProject(t)
+  execFileSync('tar', ['-xzf', fullTarball, '-C', directory, '--strip-components=1', '--exclude=node_modules'])
+  const examples = join(directory, 'examples')
+  const programs = readdirSync(examples, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.js'))
+  const imported = programs.flatMap((file) => {
+    const imports = readFileSync(join(examples, file), 'utf8').matchAll(/^import .* from '(\.[^']+)'/gm)
+    return [...imports].map(([, path = '']) => join(examples, dirname(file), path))
+  })
+  t.ok(imported.includes(join(directory, 'build/src/local/attached-cluster.js')))
+  t.same(
+    imported.filter((file) => !existsSync(file)),
+    [],
+  )
+})
 
 t.test('each optional dependency is bundled, and has the range at which a required one needs it', async (t) => {
   const manifestIn = (directory: string) => JSON.parse(readFileSync(join(root, directory, 'package.json'), 'utf8'))

@@ -4,6 +4,7 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import t from 'tap'
 import { root } from '../support/compiled.ts'
+import { splitsLocalCluster } from './local-cluster.ts'
 import { createProject, installTools, version } from './projects.ts'
 import type { Project } from './projects.ts'
 
@@ -61,6 +62,7 @@ t.test('npm installs it from git with its code, and a checkout without the compi
   const project = createProject(t)
   installFromGit(project)
   t.equal(project.run('node', 'cluster.mjs'), 'three nodes, two locks\n')
+  await splitsLocalCluster(t, project)
 
   checkout.run('npm', 'ci', '--omit=dev', '--no-audit')
   cpSync(join(project.directory, 'node_modules/holdfast/build'), join(checkout.directory, 'build'), { recursive: true })

@@ -22,6 +22,7 @@ t.test('the client-only package is small, needs no compiler, and has the guards 
   const cluster = `HOLDFAST_ENDPOINTS=http://127.0.0.1:${port}`
   t.equal(project.run('env', cluster, 'holdfast', 'run', 'report', '--', 'echo', 'mine'), 'mine\n')
   t.throws(() => project.run('holdfast', 'serve'), { message: /install the package holdfast/ })
+  t.throws(() => project.run('holdfast', 'dev', '--nodes', '3'), { message: /install the package holdfast/ })
   t.throws(() => project.run('holdfast', 'tls', 'ca'), { message: /install the package holdfast/ })
   t.match(project.run('cat', 'node_modules/holdfast-client/build/LICENSES.txt'), /^commander$[^]*^croner$/m)
 

@@ -8,6 +8,7 @@ import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { start } from '../support/processes/command-line.ts'
 import { freePort, until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { splitsLocalCluster } from './local-cluster.ts'
 import { clientTarball, compile, createProject, fullTarball, installTools, runsCluster, version } from './projects.ts'
 
 const strict = ['--strict', '--target', 'es2022', '--types', 'node', '--skipDefaultLibCheck']
@@ -58,6 +59,15 @@ t.test('npm lists the bundled packages', async (t) => {
     [],
     'the SBOM lists the packages that face the network',
   )
+})
+
+t.test('holdfast dev runs three nodes, and splits them', (t) => splitsLocalCluster(t, npmProject))
+
+t.test("the README's commands work in the package, or say that they need a clone", async (t) => {
+  const npm = (...words: string[]) => npmProject.run('npm', '--prefix', 'node_modules/holdfast', ...words)
+  t.match(npm('run', 'example', 'split-brain'), 'Only the majority granted a lock')
+  t.throws(() => npm('run', 'example', 'redis-failover'), { message: /needs a clone/ })
+  t.throws(() => npm('test', '--', 'partitions'), { message: /needs a clone/ })
 })
 
 t.test('a node serves /docs to a browser and runs Lua, without the packages that their files come from', async (t) => {
