@@ -15,7 +15,7 @@ import { SimJournal } from './journal.ts'
 import { addressOf } from './network.ts'
 import type { Attachment } from './network.ts'
 import { ProcessEnd, SimProcess } from './process.ts'
-import type { ClockSkew, ProcessFaults } from './process.ts'
+import type { ClockSkew, ProcessEvents, ProcessFaults } from './process.ts'
 import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 import type { ReleasePicker } from './releases.ts'
@@ -45,6 +45,7 @@ export interface MachineEvents {
   /** The process has ended, and its node can still be inspected. `failure` is the reason if it exited on its own. */
   ended(machine: Machine, failure: Failure | null): void
   report(machine: Machine, report: Report): void
+  readonly threw?: ProcessEvents['threw']
 }
 
 /** A journal stays with its disk, which may be removed and mounted again. */
@@ -149,6 +150,7 @@ export class Machine {
         ended: (failure) => this.#processEnded(process, failure, false),
         afterTurn: () => events.afterTurn(this),
         report: (report) => events.report(this, report),
+        threw: events.threw,
       },
       // The first random number sets the extra increase of the process epoch, which must be 0 for a resumed process.
       drawn: isResumed ? [0] : [],

@@ -29,6 +29,14 @@ export class ProcessEnd extends Error {
   }
 }
 
+export interface ProcessEvents {
+  ended(failure: Failure | null): void
+  afterTurn(): void
+  report(report: Report): void
+  /** Receives an uncaught error, after which the process ends. Without this handler, the error ends the simulation. */
+  readonly threw?: ((error: unknown) => void) | undefined
+}
+
 interface LoopTimer {
   /** The due time on the process's own clock. */
   readonly due: number
@@ -53,7 +61,7 @@ export class SimProcess implements Host {
   readonly #random: Random
   readonly #clock: ClockSkew
   readonly #faults: ProcessFaults
-  readonly #events: { ended(failure: Failure | null): void; afterTurn(): void; report(report: Report): void }
+  readonly #events: ProcessEvents
   #timers: LoopTimer[] = []
   #arrived: (() => void)[] = []
   #deferred: (() => void)[] = []
@@ -72,7 +80,7 @@ export class SimProcess implements Host {
     random: Random
     clock: ClockSkew
     faults: ProcessFaults
-    events: { ended(failure: Failure | null): void; afterTurn(): void; report(report: Report): void }
+    events: ProcessEvents
     drawn?: readonly number[]
     wallClock?: (() => number) | null
   }) {
@@ -287,8 +295,10 @@ export class SimProcess implements Host {
   }
 
   #endedBy(error: unknown): void {
-    if (!(error instanceof ProcessEnd)) throw error
-    this.#end(error.failure)
+    if (error instanceof ProcessEnd) return this.#end(error.failure)
+    if (this.#events.threw === undefined) throw error
+    this.#events.threw(error)
+    this.#end(null)
   }
 
   #end(failure: Failure | null): void {

@@ -77,4 +77,9 @@ export interface Scenario {
   readonly isModeled?: boolean
   /** Services watch their event loops for stalls, and the commands of operators are checked against their calls. */
   readonly checksOperatorCalls?: boolean
+  /**
+   * Turns off the simulator's checks, for a script that judges its clients' calls itself. An assertion that fails in a node
+   * then ends only that process, as it does in production.
+   */
+  readonly skipsChecks?: boolean
 }

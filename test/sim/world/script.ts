@@ -1,5 +1,5 @@
 // Lets a test drive a simulated cluster step by step. Network and disk operations take one millisecond, and there are
-// no random clients or faults. All checks of the simulator run. The tests in histories/ and properties/ use it.
+// no random clients or faults. The checks of the simulator run by default. The tests in histories/ and properties/ use it.
 import { assert } from '../../../src/base/assert.ts'
 import { asLockName, asRequestId } from '../../../src/base/ids.ts'
 import type { LockName, RequestId, Sequence, SessionId, Token } from '../../../src/base/ids.ts'
@@ -98,7 +98,7 @@ export class Script {
   bootstrap(): this {
     for (const machine of this.world.machines) machine.start()
     this.until(
-      () => this.isSettled && this.world.lockChecks.state.version === newestClusterVersion,
+      () => this.isSettled && this.world.leader?.node?.replica?.table.version === newestClusterVersion,
       'a cluster is founded',
     )
     return this
@@ -106,13 +106,13 @@ export class Script {
 
   /** Whether there is a leader that all running members follow, and all of them have applied everything. */
   get isSettled(): boolean {
-    const { machines, leader, lockChecks } = this.world
+    const { machines, leader, lastApplied } = this.world
     return machines.every(({ isUp, node }) => {
       const replica = node?.replica
       return (
         !isUp ||
         (node?.bootstrapRecord === null && node.setup.join.length > 0) ||
-        (replica?.leader === leader?.id && replica?.appliedIndex === lockChecks.index && replica.pendingCommands === 0)
+        (replica?.leader === leader?.id && replica?.appliedIndex === lastApplied && replica.pendingCommands === 0)
       )
     })
   }
@@ -188,6 +188,7 @@ export class Script {
       reply: (reply) => {
         call.reply = reply
         call.repliedAt = this.now
+        if (!this.world.isChecked) return
         if (tag !== null) this.#checkResponse(tag, reply)
         if (reply.kind === 'outcome') this.#checkResult(reply.result, call.sentAt)
       },
@@ -268,8 +269,7 @@ export class Script {
   }
 
   /** Opens a session, without waiting for the response. */
-  beginSession(node: Machine, ttlMs: number): TrackedCall {
-    const requestId = this.requestId()
+  beginSession(node: Machine, ttlMs: number, requestId = this.requestId()): TrackedCall {
     const name = `opening ${++this.#count}`
     return this.send(node, (submittedAt) => ({
       kind: 'openSession',
@@ -314,7 +314,7 @@ export class Script {
       read.session = response.body.holders[0]?.session ?? null
       read.sequence = response.body.holders[0]?.sequence ?? null
       read.isReserved = response.body.unclaimedCount !== undefined
-      this.world.lockChecks.reads.checkRead({ lock, index: response.index, after, facts })
+      if (this.world.isChecked) this.world.lockChecks.reads.checkRead({ lock, index: response.index, after, facts })
     }
     this.world.frontend.call(node.id, { operation: 'readLock', params: { lock } }, { reply })
     return read

@@ -1,7 +1,7 @@
 // A world is one simulated cluster on virtual time: machines with real nodes, a network, clients, and the checks that
 // observe them. It provides the operations on the cluster; faults/ decides when to use them.
 import { asLockName, asNodeId } from '../../../src/base/ids.ts'
-import { assert } from '../../../src/base/assert.ts'
+import { asError, assert } from '../../../src/base/assert.ts'
 import { decodeFrame } from '../../../src/codec/frame.ts'
 import type { LinkFrame } from '../../../src/codec/frame.ts'
 import type { ClusterId, LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
@@ -13,6 +13,7 @@ import { firstCounters } from '../../../src/node/membership/first-counters.ts'
 import type { Restorable } from '../../../src/node/membership/restore.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
+import type { RaftState } from '../../../src/raft/state.ts'
 import type { LogBatch } from '../../../src/storage/log-store.ts'
 import { EventSchedule } from '../scenario/events.ts'
 import type { Events } from '../scenario/events.ts'
@@ -44,7 +45,7 @@ import { Timeline } from '../engine/timeline.ts'
 import { Trace } from '../engine/trace.ts'
 import { ReleasePicker } from '../machines/releases.ts'
 import { CausalityChecks } from '../checks/causality.ts'
-import { HarnessError } from '../../support/harness-error.ts'
+import { HarnessError, rethrowHarnessError } from '../../support/harness-error.ts'
 
 /** Small windows, so that nodes often read old entries back from disk. */
 const raftOptions = { ...defaultRaftOptions, windowBytesMax: 4096, inflightMessagesMax: 8 }
@@ -72,6 +73,8 @@ const drawn: WorldOverrides = { events: null, noise: 0 }
 
 export class World {
   readonly scenario: Scenario
+  /** Whether the checks observe the run. Otherwise they stay in their initial state. */
+  readonly isChecked: boolean
   readonly timeline = new Timeline()
   readonly random: Random
   readonly #noise: Random
@@ -131,6 +134,8 @@ export class World {
   /** Called for every entry when the first member has applied it. */
   onEntry: (entry: Entry) => void = () => {}
   onReport: (report: Report) => void = () => {}
+  /** Called in a run without checks, when an uncaught error ends the process of a node. */
+  onUncaughtError: (node: NodeId, error: Error) => void = () => {}
   #latestLeaderTerm = 0
   #lastSent: { readonly bytes: Uint8Array; readonly frame: LinkFrame } | null = null
 
@@ -141,6 +146,7 @@ export class World {
     overrides: WorldOverrides = drawn,
   ) {
     this.scenario = scenario
+    this.isChecked = scenario.skipsChecks !== true
     this.random = createRandom(seed)
     this.#noise = overrides.noise === 0 ? this.random : this.random.fork(`noise ${overrides.noise}`)
     this.trace = new Trace(this.timeline, log)
@@ -219,6 +225,12 @@ export class World {
     return latest
   }
 
+  /** The last entry that a member has applied. Without the checks, only the running members count. */
+  get lastApplied(): number {
+    if (this.isChecked) return this.lockChecks.index
+    return Math.max(...this.machines.map(({ node }) => node?.replica?.appliedIndex ?? 0))
+  }
+
   /** Lets virtual time pass up to `until`, or until `done` returns true. */
   run(until: number, done: () => boolean = () => false): boolean {
     while (!done()) if (!this.timeline.step(until)) return done()
@@ -275,6 +287,7 @@ export class World {
 
   /** S6: a result reflects every entry that was applied anywhere when its call arrived, and has evidence for that. */
   #beginCall(machine: Machine, operation: string): (index: number) => void {
+    if (!this.isChecked) return () => {}
     const committed = this.lockChecks.index
     const checkEvidence = this.#causality.begin(machine.id, operation)
     const raft = machine.node?.replica?.core.raft
@@ -341,10 +354,11 @@ export class World {
           writes: (machine, batch) => this.#writes(machine, batch),
           stateStored: (machine) => {
             this.rareEvents.count('checkpoints')
-            this.#compactionChecks.stored(machine)
+            if (this.isChecked) this.#compactionChecks.stored(machine)
           },
           ended: (machine, failure) => this.#ended(machine, failure),
           report: (machine, report) => this.#report(machine, report),
+          threw: this.isChecked ? undefined : (error) => this.#threw(self, error),
         },
       })
     })
@@ -363,8 +377,10 @@ export class World {
 
   #writes(machine: Machine, batch: LogBatch): void {
     this.trace.write(machine.id, batch)
-    this.raftChecks.written(machine, batch)
-    this.#compactionChecks.written(machine, batch)
+    if (this.isChecked) {
+      this.raftChecks.written(machine, batch)
+      this.#compactionChecks.written(machine, batch)
+    }
     this.rareEvents.written(batch)
     if (batch.entries.some(({ note }) => note?.kind === 'membersChanged')) this.onChange(machine)
   }
@@ -372,6 +388,7 @@ export class World {
   /** Returns a function to call when the frame is read. */
   #sent(from: NodeId, to: NodeId, bytes: Uint8Array): () => void {
     this.trace.frame(from, to, bytes)
+    if (!this.isChecked) return () => {}
     const frame = this.#decoded(bytes)
     const sender = this.machine(from)
     const receiver = this.machine(to)
@@ -419,19 +436,23 @@ export class World {
     this.trace.turn(machine.id)
     const replica = machine.node?.replica
     if (replica === null || replica === undefined) return
-    this.raftChecks.afterTurn(machine)
-    this.#timeChecks.afterTurn(machine, replica.core.raft)
-    this.#boundChecks.afterTurn(machine, replica.core.raft)
-    this.#checkMember(machine)
-    this.#noteVoters(machine)
-    this.memberChanges.afterTurn(replica.core.raft)
+    if (this.isChecked) this.#checkTurn(machine, replica.core.raft)
     const { role, currentTerm } = replica.core.raft
     if (role.kind === 'leader' && currentTerm > this.#latestLeaderTerm) {
       this.#latestLeaderTerm = currentTerm
       this.onNewLeader(machine)
     }
-    if (!replica.hasState || this.tampered.has(machine.id)) return
+    if (!this.isChecked || !replica.hasState || this.tampered.has(machine.id)) return
     this.lockChecks.replicas.compareAt(machine.id, replica.appliedIndex, replica.table)
+  }
+
+  #checkTurn(machine: Machine, raft: RaftState): void {
+    this.raftChecks.afterTurn(machine)
+    this.#timeChecks.afterTurn(machine, raft)
+    this.#boundChecks.afterTurn(machine, raft)
+    this.#checkMember(machine)
+    this.#noteVoters(machine)
+    this.memberChanges.afterTurn(raft)
   }
 
   /** H27: only members of the one cluster serve. A disk that starts empty later must not serve until it is accepted. */
@@ -451,8 +472,13 @@ export class World {
     )
   }
 
+  #threw(node: NodeId, error: unknown): void {
+    rethrowHarnessError(error, `the process of ${node}`)
+    this.onUncaughtError(node, asError(error))
+  }
+
   #ended(machine: Machine, failure: Failure | null): void {
-    this.raftChecks.processEnded(machine)
+    if (this.isChecked) this.raftChecks.processEnded(machine)
     if (machine.process !== null) this.frontend.processEnded(machine.process)
     if (failure !== null) this.failures.set(machine.id, failure)
     this.onProcessEnd(machine)
