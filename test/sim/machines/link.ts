@@ -31,6 +31,20 @@ export interface NetworkFaults {
   readonly reorder: number
   /** TCP's retransmissions back off: after a cut, a surviving link stays silent for up to as long as the cut was. */
   readonly backoff: boolean
+  /** Frames that a cut keeps from arriving outlive their link, until `deliverHeld` sends them on a later one. */
+  readonly holdsFrames?: boolean
+}
+
+/** A frame that was sent into a cut. */
+export interface HeldFrame {
+  readonly bytes: Buffer
+  /** Null once the receiver has read the frame. */
+  read: (() => void) | null
+  readonly sentAt: number
+  /** The link on which it was sent, and the processes at its ends. */
+  readonly link: Link
+  readonly sender: Endpoint
+  readonly receiver: Endpoint
 }
 
 /** What a link needs from its network. */
@@ -47,6 +61,8 @@ export interface LinkNetwork {
   observe(from: NodeId, to: NodeId, bytes: Uint8Array): () => void
   /** The frames that are sent in place of this one. */
   altered(from: NodeId, to: NodeId, bytes: Uint8Array): readonly Uint8Array[]
+  /** Records a frame that is sent into a cut. */
+  hold(frame: HeldFrame): void
   forget(connection: Connection): void
 }
 
@@ -127,6 +143,18 @@ export class Connection {
     for (const end of [this.#from, this.#to]) if (end?.place.node === from) end.endDelay()
   }
 
+  /** Whether this link has replaced that of the frame: the same process has dialed it, and has been welcomed. */
+  isSuccessorFor({ link, sender, receiver }: HeldFrame): boolean {
+    const from = this.#from
+    const isOpen = !from.isClosed && this.#to?.isClosed === false && from.receivedBytes > 0
+    return isOpen && from !== link && from.place.process === sender.process && this.#toNode === receiver.node
+  }
+
+  /** Sends a frame of an earlier link from the dialer's end. */
+  carry(frame: FrameInFlight): void {
+    this.#from.enqueue(frame)
+  }
+
   /** Sends the frames in both kernel buffers. Called when a partition heals or an end dies. */
   flushHeld(): void {
     this.#from.flushHeld()
@@ -190,9 +218,30 @@ class End implements Link {
     const { node } = this.place
     const read = this.place.isUnobserved === true ? () => {} : this.#network.observe(node, this.#toward, frame)
     // Copied, as a kernel does, because the sender may reuse the buffer.
-    for (const sent of this.#network.altered(node, this.#toward, frame)) this.#hold({ bytes: Buffer.from(sent), read })
+    for (const sent of this.#network.altered(node, this.#toward, frame))
+      this.#hold(this.#recordIfCut({ bytes: Buffer.from(sent), read }))
     this.flushHeld()
     if (this.#heldBytes > heldBytesMax) this.close()
+  }
+
+  /** Sends a frame that the process has not passed to this link. */
+  enqueue(frame: FrameInFlight): void {
+    this.#hold(frame)
+    this.flushHeld()
+  }
+
+  /** Lets the network hold a frame that is sent into a cut. It gives the frame up if this link delivers it after all. */
+  #recordIfCut(frame: FrameInFlight): FrameInFlight {
+    const network = this.#network
+    const { other, place } = this
+    if (network.faults.holdsFrames !== true || other === null || !network.isCut(place.node, this.#toward)) return frame
+    const held: HeldFrame = { ...frame, sentAt: network.timeline.now, link: this, sender: place, receiver: other.place }
+    network.hold(held)
+    const read = () => {
+      held.read = null
+      frame.read()
+    }
+    return { bytes: frame.bytes, read }
   }
 
   close(): void {

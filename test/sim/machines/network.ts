@@ -5,11 +5,13 @@
 // - A link is reset while frames are in flight, one of them perhaps half sent. A frame arrives with a flipped bit.
 // - A process dies, and its kernel resets its links or, after a power loss, stays silent.
 // - In some simulations single frames are lost, duplicated or reordered, which TCP never does.
+// - In some, a cut holds frames for longer than their link lasts. They arrive on a later link, even at a restarted node.
 import { asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
+import { decodeFrame } from '../../../src/codec/frame.ts'
 import type { Link, LinkHandlers, Wire } from '../../../src/node/links/wire.ts'
 import { Connection } from './link.ts'
-import type { LinkNetwork, NetworkFaults, Endpoint } from './link.ts'
+import type { Endpoint, HeldFrame, LinkNetwork, NetworkFaults } from './link.ts'
 import type { SimProcess } from './process.ts'
 import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
@@ -20,6 +22,8 @@ export type FrameObserver = (from: NodeId, to: NodeId, bytes: Uint8Array) => () 
 
 const unreachableAfterMs = 2000
 const synRetryMs = 1000
+/** The frames that carry Raft messages and commands. Others, such as a handshake, make sense only on their own link. */
+const messageKinds: ReadonlySet<string> = new Set(['raft', 'forward', 'forwardRefused'])
 
 /** The host of an address is the name of its machine. A node moves by listening at another port. */
 export function addressOf(node: NodeId, port = 1): string {
@@ -61,6 +65,7 @@ export class SimNetwork implements LinkNetwork, Attachment {
   readonly #confined = new Map<NodeId, NodeId>()
   /** Machines without power. They send nothing, not even a reset. */
   readonly #poweredOff = new Set<NodeId>()
+  readonly #heldFrames = new Set<HeldFrame>()
 
   constructor(deps: { timeline: Timeline; random: Random; faults: NetworkFaults; observer: FrameObserver }) {
     this.timeline = deps.timeline
@@ -144,6 +149,29 @@ export class SimNetwork implements LinkNetwork, Attachment {
     for (const connection of this.#connections) if (connection.joins(from, to)) connection.endDelay(from)
   }
 
+  /**
+   * Sends the messages that cuts have held, and returns them. A message stays held until its direction has healed and has a
+   * new link. It is lost with its sender's process, because a link shows which process has sent a frame.
+   */
+  deliverHeld(): readonly HeldFrame[] {
+    const connections = [...this.#connections]
+    const delivered = []
+    for (const frame of this.#heldFrames) {
+      const { bytes, read, sender, receiver } = frame
+      if (read === null || !sender.process.alive) {
+        this.#heldFrames.delete(frame)
+        continue
+      }
+      if (this.isCut(sender.node, receiver.node)) continue
+      const successor = connections.findLast((connection) => connection.isSuccessorFor(frame))
+      if (successor === undefined) continue
+      this.#heldFrames.delete(frame)
+      successor.carry({ bytes, read })
+      delivered.push(frame)
+    }
+    return delivered
+  }
+
   /** From now on, `node` can reach only `only`, whatever else is cut or healed; null lifts the restriction. */
   confine(node: NodeId, only: NodeId | null): void {
     if (only === null) this.#confined.delete(node)
@@ -184,6 +212,10 @@ export class SimNetwork implements LinkNetwork, Attachment {
 
   altered(from: NodeId, to: NodeId, bytes: Uint8Array): readonly Uint8Array[] {
     return this.alter(from, to, bytes)
+  }
+
+  hold(frame: HeldFrame): void {
+    if (messageKinds.has(decodeFrame(frame.bytes).kind)) this.#heldFrames.add(frame)
   }
 
   forget(connection: Connection): void {
