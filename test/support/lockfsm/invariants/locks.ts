@@ -26,7 +26,10 @@ export function checkLock(state: LockState, lock: Lock): void {
   const { holder, group } = lock
   const queue = [...lock.queue]
   const isAwaited = queue.length > 0 || state.multiLockWaits.byLock.has(lock)
-  assert(holder !== null || group !== null || isAwaited, 'a lock without holders or waiters has no record')
+  assert(
+    holder !== null || group !== null || isAwaited,
+    () => `lock ${lock.name} has a record, but no holder or waiter`,
+  )
   assert(holder === null || group === null, 'an exclusive holder is alone')
   assert(holder === null || holder.token !== null, 'a holder has a token')
   assert(holder === null || holder.options.mode === 'exclusive', 'an exclusive holder is in exclusive mode')
