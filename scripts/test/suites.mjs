@@ -82,7 +82,8 @@ const namespaces = [debian('nftables', 'nft'), debian('iproute2', 'ip')].map(opt
 export const suites = [
   {
     name: 'partitions',
-    about: 'the property-based test of network partitions; alone, it takes --runs, --seed, --minutes and --mutant',
+    about:
+      'the property-based test of network partitions; alone, it takes flags, such as --minutes, --clients-only and --mutant',
     part: 'core',
     directory: 'sim/properties/',
     suffixes: [''],

@@ -4,13 +4,15 @@ import t from 'tap'
 import { asIndex, asLockName, asNodeId, asRequestId, asSequence, asSessionId, asToken } from '../../../src/base/ids.ts'
 import type { FinalResult } from '../../../src/node/commands/submission.ts'
 import {
+  deduplicationMs,
   electionBoundMs,
   expiryBoundMs,
-  properties,
+  judge,
+  readBoundMs,
   recoveryBoundMs,
   snapshotRetryMs,
-  violationsIn,
 } from './checker.ts'
+import type { Judgment } from './checker.ts'
 import { holdsOf } from './history.ts'
 import type { Call, History, Partition, Probe, Read, Request } from './history.ts'
 import { shortPollMs, waitMaxMs } from './schedule.ts'
@@ -78,6 +80,11 @@ function stale(client: string, token: number, when: When, endedBy: 'released' | 
   return call(client, { kind: 'release', lock: 'a', token: asToken(token) }, when, result)
 }
 
+function opened(when: When, id = session): Call {
+  const result = { kind: 'sessionOpened', session: id, ttlMs: 100, validForMs: 100, repeated: false } as const
+  return call('x', { kind: 'openSession', requestId: 'x-opening' }, when, result)
+}
+
 function renewed(client: string, when: When, validForMs: number | 'session_ended'): Call {
   const renewal =
     validForMs === 'session_ended'
@@ -96,11 +103,10 @@ function shown(token: number | null, [sentAt, repliedAt]: When, options: GrantOp
   return { lock, node: n1, tracked: { ...holder, session, isReserved: false, sentAt, repliedAt } }
 }
 
-/** The names of the properties that a history violates. */
-function violated(events: readonly (Call | Read)[], rest: Partial<History> = {}): string[] {
+function judgmentsOf(events: readonly (Call | Read)[], rest: Partial<History> = {}): readonly Judgment[] {
   const calls = events.filter((event) => 'kind' in event)
   const reads = events.filter((event): event is Read => !('kind' in event))
-  const violations = violationsIn({
+  return judge({
     calls,
     reads,
     partitions: [],
@@ -111,10 +117,44 @@ function violated(events: readonly (Call | Read)[], rest: Partial<History> = {})
     now: 1000,
     ...rest,
   })
-  return Object.entries(properties)
-    .filter(([, property]) => violations.some((violation) => violation.property === property))
-    .map(([name]) => name)
 }
+
+/** The names of the properties that a history violates. */
+function violated(events: readonly (Call | Read)[], rest: Partial<History> = {}): string[] {
+  return judgmentsOf(events, rest).flatMap(({ property, violation }) => (violation === null ? [] : property))
+}
+
+/** The names of the properties for which a history has a case. */
+function judged(events: readonly (Call | Read)[], rest: Partial<History> = {}): string[] {
+  return judgmentsOf(events, rest).flatMap(({ property, cases }) => (cases === 0 ? [] : property))
+}
+
+t.test('a property has a case only if the history could have violated it', async (t) => {
+  const first = granted('x', 1, [0, 10], 20)
+  t.same(judged([]), [])
+  t.same(judged([first]), [])
+  t.same(judged([first, granted('y', 2, [0, 30], 50, { lock: 'b' })]), ['tokens'])
+  t.same(judged([first, granted('y', 2, [0, 30], 50)]), ['exclusion', 'tokens', 'fairness'])
+  t.same(judged([first, shown(1, [11, 12])]), ['durability'])
+  t.same(judged([first, granted('x', 1, [30, 40], 20)]), ['retries'])
+
+  const end = closed('x', [20, 30])
+  t.same(judged([end, shown(null, [30, 40])]), [], 'the session has not requested that lock')
+  t.same(judged([stillWaiting('x', 1, [0, 10], 'a', { session }), end, shown(null, [30, 40])]), ['sessions'])
+
+  const partitions: Partition[] = [{ shape: 'leaderInMinority', majority: [n2, n3], from: 100, until: 200 }]
+  t.same(judged([unanswered('x', 99, 'x-1')], { partitions }), [])
+  t.same(judged([unanswered('x', 100, 'x-1')], { partitions }), ['minority'])
+
+  const probes: Probe[] = [{ client: 'x', node: n1, lock: 'a', startedAt: 0, of: 'majority' }]
+  t.same(judged([], { probes }), [], 'the probe still has time')
+  t.same(judged([first], { probes }), ['majority'])
+
+  const silences = [{ from: 0, until: 10_000 }]
+  const late = shown(null, [10 + expiryBoundMs, 20 + expiryBoundMs])
+  t.same(judged([shown(null, [0, 10]), late], { silences }), [], 'no lock was held')
+  t.same(judged([shown(3, [0, 10]), late], { silences }), ['expiry'])
+})
 
 t.test('S1 two clients that rely on one lock at the same time violate mutual exclusion', async (t) => {
   const first = granted('x', 1, [0, 10], 100)
@@ -180,6 +220,7 @@ t.test('a lock or a lease of a session that has ended is a violation', async (t)
     t.same(violated([end, shown(3, [30, 40], { session: asSessionId('s-2') })]), [], 'it is another session')
     t.same(violated([end, granted('x', 3, [30, 40], 100, { session })]), ['sessions'])
     t.same(violated([end, renewed('x', [30, 40], 100)]), ['sessions'])
+    t.same(violated([end, opened([30, 40])]), ['sessions'], 'a retry of its opening succeeds')
     t.same(violated([end, renewed('x', [29, 40], 100)]), [], 'the renewal was sent before the end')
   }
 })
@@ -266,6 +307,35 @@ t.test('L3 the healed cluster must respond to every call whose client still wait
   t.same(violated([shown(null, [50, Infinity])], recovered), ['recovery'])
   t.same(violated([{ ...pending, isAbandoned: true }], recovered), [], 'the client has disconnected')
   t.same(violated([pending], { ...recovered, now: recovered.now - 1 }), [], 'the cluster still has time')
+})
+
+t.test('L3 the healed cluster must serve the reads that test it', async (t) => {
+  const deadline = 100 + readBoundMs
+  const probe = (read: Read) => [{ ...read, isProbe: true }]
+  const served = shown(null, [100, 110])
+  const failed: Read = { ...served, tracked: { ...served.tracked, token: 'failed' } }
+  const late = { now: deadline + 1 }
+  t.same(violated(probe(failed), late), ['recovery'])
+  t.same(violated(probe(shown(null, [100, deadline + 1])), late), ['recovery'])
+  t.same(violated(probe(served), late), [])
+  t.same(violated([failed], late), [], 'other reads may fail')
+})
+
+t.test('S4 a retried request must not be granted or queued a second time', async (t) => {
+  const ofRequest = { requestId: 'x-waiting' }
+  const calls = [granted('x', 1, [0, 10], 100, ofRequest), released('x', 1, [20, 30])]
+  t.same(violated([...calls, granted('x', 2, [40, 50], 100, ofRequest)]), ['retries'])
+  t.same(violated([...calls, stillWaiting('x', 2, [40, 50])]), ['retries'])
+  t.same(violated([...calls, stillWaiting('x', 1, [5, 50])]), [], 'that poll may have ended before the grant')
+  t.same(violated([...calls, granted('x', 2, [40, 50], 100)]), [], 'it is another request')
+  t.same(violated([...calls, granted('x', 2, [40, deduplicationMs], 100, ofRequest)]), [], 'its tombstone may be gone')
+})
+
+t.test('S4 a retried opening must not open a second session', async (t) => {
+  const second = asSessionId('s-2')
+  t.same(violated([opened([0, 10]), opened([20, 30], second)]), ['retries'])
+  t.same(violated([opened([0, 10]), opened([20, 30])]), [])
+  t.same(violated([opened([0, 10]), opened([20, deduplicationMs], second)]), [], 'its tombstone may be gone')
 })
 
 t.test('S8 a session holds a lock from the read that shows its sequence number', async (t) => {

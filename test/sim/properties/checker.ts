@@ -1,6 +1,16 @@
-// The properties that a user can rely on, each checked from the clients' calls alone. docs/concepts/guarantees.md has their
-// exact conditions. The simulator's internal checks run as well, and usually notice a bug before a client can.
-import { grantsOf, hasSucceeded, holdsOf, includes, resultOf, showsLease, showsSessionEnd } from './history.ts'
+// The properties that a user can rely on, each judged from the clients' calls alone. docs/concepts/guarantees.md has their
+// exact conditions. A check yields one result for each case: a part of the history that could have violated the property.
+import {
+  grantsOf,
+  hasSucceeded,
+  holdsOf,
+  includes,
+  queuedSequenceOf,
+  resultOf,
+  sessionOf,
+  showsLease,
+  showsSessionEnd,
+} from './history.ts'
 import type { Call, Grant, History, Hold, Probe, Read } from './history.ts'
 import { shortPollMs, ttlMs, waitMaxMs } from './schedule.ts'
 import { timeInWords } from './words.ts'
@@ -13,6 +23,10 @@ export const expiryBoundMs = ttlMs + 1000
 export const recoveryBoundMs = electionBoundMs + waitMaxMs + expiryBoundMs
 /** If the response to its offer of a snapshot is lost, the leader repeats the offer only after this time. */
 export const snapshotRetryMs = 15_000
+/** How long the healed and settled cluster may take for a read. */
+export const readBoundMs = 2500
+/** S4 lasts for a minute after a request has ended. This much is left of it with any clock that S5 allows. */
+export const deduplicationMs = 59_000
 /** A waiter without a call stays queued for at least 2 s, which covers a poll and two delays of this length. */
 const promptMs = 200
 
@@ -27,12 +41,15 @@ interface Evidence extends History {
   readonly holds: readonly Hold[]
 }
 
-/** A check yields one sentence for each violation. */
-type Check = (evidence: Evidence) => Iterable<string>
+/** The result of a case in which the property holds. */
+const upheld = null
 
-export interface Property {
+/** For each case, a sentence that describes its violation, or `upheld`. */
+type Cases = Iterable<string | typeof upheld>
+
+interface Property {
   readonly statement: string
-  readonly checks: readonly Check[]
+  readonly checks: readonly ((evidence: Evidence) => Cases)[]
 }
 
 export const properties = {
@@ -52,130 +69,159 @@ export const properties = {
   },
   minority: { statement: 'While a clean split lasts, the minority grants no new request.', checks: [minorityLeases] },
   majority: { statement: 'While a clean split lasts, the majority keeps granting (L3).', checks: [stalledMajorities] },
-  recovery: { statement: 'The healed cluster recovers (L3).', checks: [blockedLocks, unansweredCalls] },
+  recovery: { statement: 'The healed cluster recovers (L3).', checks: [blockedLocks, unansweredCalls, failedReads] },
   expiry: {
     statement: 'A lease that is not renewed ends within its TTL and one second (L1).',
     checks: [unexpiredLeases],
   },
+  retries: { statement: 'A retried request takes effect once (S4).', checks: [repeatedGrants, repeatedOpenings] },
 } as const satisfies Record<string, Property>
 
-export interface Violation {
-  readonly property: Property
-  readonly description: string
+export type PropertyName = keyof typeof properties
+export const propertyNames = Object.keys(properties) as readonly PropertyName[]
+
+/** What a history shows about one property. Without a case, it shows nothing. */
+export interface Judgment {
+  readonly property: PropertyName
+  readonly cases: number
+  /** Describes the first violation; null if there is none. */
+  readonly violation: string | null
 }
 
-/** A correct history has no violations. */
-export function violationsIn(history: History): readonly Violation[] {
+export function judge(history: History, names: readonly PropertyName[] = propertyNames): readonly Judgment[] {
   const { calls, reads } = history
   const evidence = { ...history, grants: grantsOf(calls, reads), holds: holdsOf(calls, reads) }
-  return Object.values<Property>(properties).flatMap((property) =>
-    property.checks.flatMap((check) => Array.from(check(evidence), (description) => ({ property, description }))),
-  )
+  return names.map((property) => {
+    const results = properties[property].checks.flatMap((check) => [...check(evidence)])
+    return { property, cases: results.length, violation: results.find((result) => result !== upheld) ?? null }
+  })
 }
 
 // ---- mutual exclusion
 
-function* overlappingHolds({ holds }: Evidence): Iterable<string> {
+function* overlappingHolds({ holds }: Evidence): Cases {
   for (const [first, second] of pairsOf(holds)) {
     if (first.grant === second.grant || first.grant.lock !== second.grant.lock) continue
-    if (first.from < second.until && second.from < first.until) yield `${holdInWords(first)}. ${holdInWords(second)}.`
+    const overlap = first.from < second.until && second.from < first.until
+    yield overlap ? `${holdInWords(first)}. ${holdInWords(second)}.` : upheld
   }
 }
 
 // ---- fencing tokens
 
-function* reusedTokens({ grants }: Evidence): Iterable<string> {
+function* reusedTokens({ grants }: Evidence): Cases {
   for (const [first, second] of pairsOf(grants))
-    if (first.token === second.token) yield `${grantInWords(first)}. ${grantInWords(second)}.`
+    yield first.token === second.token ? `${grantInWords(first)}. ${grantInWords(second)}.` : upheld
 }
 
 /** A request that is first sent after a token is known gets a greater one, for any lock. */
-function* earlierTokens({ calls, grants }: Evidence): Iterable<string> {
-  for (const [known, later] of pairsOf(grants)) {
-    if (later.token < known.token && known.receivedAt <= firstSentAt(calls, later.requestId))
-      yield `${grantInWords(known)}. ${grantInWords(later)}, although it sent its request afterward.`
+function* earlierTokens({ calls, grants }: Evidence): Cases {
+  for (const later of grants) {
+    const sentAt = firstSentAt(calls, later.requestId)
+    for (const known of grants.filter(({ receivedAt }) => receivedAt <= sentAt)) {
+      yield later.token < known.token
+        ? `${grantInWords(known)}. ${grantInWords(later)}, although it sent its request afterward.`
+        : upheld
+    }
   }
 }
 
 /** When a client starts to rely on a token, no client has received a greater one for that lock. */
-function* outdatedHolds({ holds, grants }: Evidence): Iterable<string> {
+function* outdatedHolds({ holds, grants }: Evidence): Cases {
   for (const hold of holds) {
-    const { lock, token } = hold.grant
-    const greater = grants.find((other) => other.lock === lock && other.token > token && other.receivedAt <= hold.from)
-    if (greater !== undefined) yield `${grantInWords(greater)}. ${holdInWords(hold)}.`
+    for (const other of grants) {
+      if (other.token === hold.grant.token || other.lock !== hold.grant.lock || other.receivedAt > hold.from) continue
+      yield other.token > hold.grant.token ? `${grantInWords(other)}. ${holdInWords(hold)}.` : upheld
+    }
   }
 }
 
 // ---- durability
 
 /** Every read shows the holder for as long as its grant is guaranteed. */
-function* missedHolds({ reads, holds }: Evidence): Iterable<string> {
+function* missedHolds({ reads, holds }: Evidence): Cases {
   for (const read of reads.filter(hasSucceeded)) {
-    const missed = holds.find((hold) => hold.grant.lock === read.lock && covers(hold, read.tracked))
-    if (missed !== undefined && missed.grant.token !== read.tracked.token)
-      yield `${holdInWords(missed)}. ${readInWords(read)}.`
+    const hold = holds.find((each) => each.grant.lock === read.lock && covers(each, read.tracked))
+    if (hold === undefined) continue
+    yield hold.grant.token === read.tracked.token ? upheld : `${holdInWords(hold)}. ${readInWords(read)}.`
   }
 }
 
 /** No client is told that its grant or session has ended before the guaranteed time, unless it has ended it itself. */
-function* earlyEnds({ calls, reads }: Evidence): Iterable<string> {
+function* earlyEnds({ calls, reads }: Evidence): Cases {
   // Without the releases, the holds show that a release within the guaranteed time must find its grant alive.
   const holds = holdsOf(
     calls.filter(({ kind }) => kind !== 'release'),
     reads,
   )
-  for (const call of calls) {
-    const ended = holds.find((hold) => covers(hold, call.tracked) && showsLossOf(call, hold.grant))
-    if (ended !== undefined)
-      yield `${holdInWords(ended)}. At ${timeInWords(call.tracked.repliedAt)}, ${call.node} said that the lease had ended.`
+  for (const call of calls.filter((each) => resultOf(each) !== null)) {
+    for (const hold of holds.filter((each) => covers(each, call.tracked) && concerns(call, each.grant))) {
+      yield showsLoss(call)
+        ? `${holdInWords(hold)}. At ${timeInWords(call.tracked.repliedAt)}, ${call.node} said that the lease had ended.`
+        : upheld
+    }
   }
 }
 
-function showsLossOf(call: Call, { token, session }: Grant): boolean {
-  if ('session' in call && call.session !== null) return call.session === session && showsSessionEnd(call)
+function concerns(call: Call, { token, session, requestId }: Grant): boolean {
+  const named = sessionOf(call)
+  if (named !== null) return named === session
+  return call.kind === 'acquire' ? call.requestId === requestId : 'token' in call && call.token === token
+}
+
+function showsLoss(call: Call): boolean {
+  if (sessionOf(call) !== null) return showsSessionEnd(call)
   const result = resultOf(call)
   if (result?.kind !== 'rejected' || (result.code !== 'token_stale' && result.code !== 'already_released')) return false
-  return result.token === token && result.endedBy !== 'released'
+  return result.endedBy !== 'released'
 }
 
 /** An acknowledged release survives too. */
-function* releasedHolders({ calls, reads }: Evidence): Iterable<string> {
+function* releasedHolders({ calls, reads }: Evidence): Cases {
   for (const call of calls) {
     if (call.kind !== 'release' || resultOf(call)?.kind !== 'released') continue
     const { repliedAt } = call.tracked
-    const stale = reads.find(({ tracked }) => tracked.token === call.token && tracked.sentAt >= repliedAt)
-    if (stale !== undefined)
-      yield `Client ${call.client} released token ${call.token} at ${timeInWords(repliedAt)}. ${readInWords(stale)}.`
+    for (const read of reads) {
+      if (read.lock !== call.lock || read.tracked.sentAt < repliedAt || !hasSucceeded(read)) continue
+      yield read.tracked.token === call.token
+        ? `Client ${call.client} released token ${call.token} at ${timeInWords(repliedAt)}. ${readInWords(read)}.`
+        : upheld
+    }
   }
 }
 
 // ---- sessions
 
 /** Once a client has been told that a session has ended, no read shows a lock of it, and no call of it succeeds. */
-function* survivorsOfSessions({ calls, reads }: Evidence): Iterable<string> {
+function* survivorsOfSessions({ calls, reads }: Evidence): Cases {
   for (const end of calls.filter(showsSessionEnd)) {
-    if (!('session' in end)) continue
+    const session = sessionOf(end)
+    if (session === null) continue
     const endedAt = end.tracked.repliedAt
     const ending = `The session of client ${end.client} had ended at ${timeInWords(endedAt)}`
-    for (const read of reads) {
-      if (read.tracked.sentAt >= endedAt && read.tracked.session === end.session)
-        yield `${ending}. ${readInWords(read)}, which belongs to that session.`
+    const ofSession = calls.filter((call) => sessionOf(call) === session)
+    const requested = new Set(ofSession.flatMap((call) => (call.kind === 'acquire' ? call.lock : [])))
+    for (const read of reads.filter((each) => each.tracked.sentAt >= endedAt && hasSucceeded(each))) {
+      if (read.tracked.session === session) yield `${ending}. ${readInWords(read)}, which belongs to that session.`
+      else if (requested.has(read.lock)) yield upheld
     }
-    for (const call of calls) {
-      if (call.tracked.sentAt >= endedAt && 'session' in call && call.session === end.session && showsLease(call))
-        yield `${ending}. ${leaseInWords(call)} in that session.`
-    }
+    for (const call of ofSession.filter((each) => each.tracked.sentAt >= endedAt && resultOf(each) !== null))
+      yield showsLease(call) ? `${ending}. ${leaseInWords(call)} in that session.` : upheld
   }
 }
 
 /** A session that knows its queue position needs no further acquire, so its grant is never reserved for one. */
-function* withheldGrants({ calls, reads }: Evidence): Iterable<string> {
+function* withheldGrants({ calls, reads }: Evidence): Cases {
   for (const read of reads) {
-    if (!read.tracked.isReserved) continue
+    const { isReserved, sequence, sentAt, repliedAt } = read.tracked
+    const showsWaiter = sequence !== null && read.follows !== undefined && sequence === queuedSequenceOf(read.follows)
+    if (!isReserved && !showsWaiter) continue
     const acquires = calls.filter((call) => call.kind === 'acquire' && call.lock === read.lock)
-    const sent = acquires.filter(({ tracked }) => tracked.sentAt <= read.tracked.repliedAt)
-    if (sent.every((call) => isKnownToItsClient(call, acquires, read.tracked.sentAt)))
-      yield `${readInWords(read)}, but an unclaimed grant, although every request for it had got its response.`
+    const sent = acquires.filter(({ tracked }) => tracked.sentAt <= repliedAt)
+    if (!sent.every((call) => isKnownToItsClient(call, acquires, sentAt))) continue
+    yield isReserved
+      ? `${readInWords(read)}, but an unclaimed grant, although every request for it had got its response.`
+      : upheld
   }
 }
 
@@ -192,41 +238,45 @@ function isKnownToItsClient(call: Call, acquires: readonly Call[], time: number)
 
 // ---- fairness
 
-function* grantsOutOfOrder({ grants }: Evidence): Iterable<string> {
+function* grantsOutOfOrder({ grants }: Evidence): Cases {
   for (const [first, second] of pairsOf(grants)) {
-    if (first.lock === second.lock && first.token < second.token !== first.sequence < second.sequence)
-      yield `${grantInWords(first)}, with sequence number ${first.sequence}. ${grantInWords(second)}, with ${second.sequence}.`
+    if (first.lock !== second.lock) continue
+    yield first.token < second.token === first.sequence < second.sequence
+      ? upheld
+      : `${grantInWords(first)}, with sequence number ${first.sequence}. ${grantInWords(second)}, with ${second.sequence}.`
   }
 }
 
 /** A waiter that is passed over may never get a grant, but its polls show that it is still queued. */
-function* overtakenWaiters({ calls, grants }: Evidence): Iterable<string> {
+function* overtakenWaiters({ calls, grants }: Evidence): Cases {
   for (const call of calls) {
-    const result = resultOf(call)
-    if (call.kind !== 'acquire' || result?.kind !== 'stillWaiting') continue
-    const overtaker = grants.find(
-      ({ lock, sequence, receivedAt }) =>
-        lock === call.lock && sequence > result.sequence && receivedAt <= call.tracked.sentAt,
-    )
-    if (overtaker !== undefined)
-      yield `${grantInWords(overtaker)}, with sequence number ${overtaker.sequence}. Client ${call.client} kept waiting with ${result.sequence}.`
+    const queued = queuedSequenceOf(call)
+    if (call.kind !== 'acquire' || queued === null) continue
+    for (const grant of grants) {
+      if (grant.lock !== call.lock || grant.receivedAt > call.tracked.sentAt) continue
+      yield grant.sequence > queued
+        ? `${grantInWords(grant)}, with sequence number ${grant.sequence}. Client ${call.client} kept waiting with ${queued}.`
+        : upheld
+    }
   }
 }
 
 /** A request that is first sent after a sequence number is known gets a greater one. */
-function* earlierSequences({ calls, grants }: Evidence): Iterable<string> {
+function* earlierSequences({ calls, grants }: Evidence): Cases {
   for (const grant of grants) {
     const sentAt = firstSentAt(calls, grant.requestId)
     for (const call of calls) {
       const known = call.tracked.repliedAt <= sentAt ? resultOf(call) : null
-      if ((known?.kind === 'granted' || known?.kind === 'stillWaiting') && known.sequence >= grant.sequence)
-        yield `Client ${call.client} had sequence number ${known.sequence}. A later request of client ${grant.client} got ${grant.sequence}.`
+      if (known?.kind !== 'granted' && known?.kind !== 'stillWaiting') continue
+      yield known.sequence >= grant.sequence
+        ? `Client ${call.client} had sequence number ${known.sequence}. A later request of client ${grant.client} got ${grant.sequence}.`
+        : upheld
     }
   }
 }
 
 /** A waiter that polls again at once keeps its sequence number. Slow calls prove nothing, because it may have timed out. */
-function* lostPositions({ calls }: Evidence): Iterable<string> {
+function* lostPositions({ calls }: Evidence): Cases {
   const isPrompt = ({ tracked }: Call) => tracked.repliedAt - tracked.sentAt < shortPollMs + promptMs
   const polls = calls
     .filter((call) => call.kind === 'acquire')
@@ -239,23 +289,24 @@ function* lostPositions({ calls }: Evidence): Iterable<string> {
     const before = resultOf(earlier)
     const after = resultOf(later)
     if (before?.kind !== 'stillWaiting' || (after?.kind !== 'stillWaiting' && after?.kind !== 'granted')) continue
-    if (after.sequence !== before.sequence)
-      yield `Client ${later.client} waited for lock ${later.lock} with sequence number ${before.sequence}. It polled again at once, and got ${after.sequence}.`
+    yield after.sequence === before.sequence
+      ? upheld
+      : `Client ${later.client} waited for lock ${later.lock} with sequence number ${before.sequence}. It polled again at once, and got ${after.sequence}.`
   }
 }
 
 // ---- expiry
 
 /** While no client renews anything, a lock must not keep its holder for longer than the TTL and one second. */
-function* unexpiredLeases({ silences, reads }: Evidence): Iterable<string> {
+function* unexpiredLeases({ silences, reads }: Evidence): Cases {
   for (const silence of silences) {
-    const ofHolders = reads.filter(({ tracked }) => covers(silence, tracked) && typeof tracked.token === 'number')
-    for (const [first, second] of pairsOf(ofHolders)) {
-      if (
-        first.tracked.token === second.tracked.token &&
-        second.tracked.sentAt >= first.tracked.repliedAt + expiryBoundMs
-      )
-        yield `${readInWords(first)}. ${readInWords(second)}, although no client had renewed it.`
+    const duringSilence = reads.filter((read) => covers(silence, read.tracked) && hasSucceeded(read))
+    for (const [first, second] of pairsOf(duringSilence)) {
+      const isDue = second.tracked.sentAt >= first.tracked.repliedAt + expiryBoundMs
+      if (first.lock !== second.lock || first.tracked.token === null || !isDue) continue
+      yield first.tracked.token === second.tracked.token
+        ? `${readInWords(first)}. ${readInWords(second)}, although no client had renewed it.`
+        : upheld
     }
   }
 }
@@ -263,41 +314,87 @@ function* unexpiredLeases({ silences, reads }: Evidence): Iterable<string> {
 // ---- clean splits
 
 /** A node without a quorum may still deliver what was committed before the split, but nothing that was requested since. */
-function* minorityLeases({ partitions, calls, reads }: Evidence): Iterable<string> {
+function* minorityLeases({ partitions, calls, reads }: Evidence): Cases {
+  const leaseCalls = calls.filter(({ kind }) => kind !== 'release' && kind !== 'closeSession')
   for (const split of partitions) {
     const { majority } = split
     if (majority === undefined) continue
-    const isCutOff = ({ node, tracked }: Call | Read) => !majority.includes(node) && covers(split, tracked)
+    const isCutOff = ({ node, tracked }: Call | Read) => !majority.includes(node) && includes(split, tracked.sentAt)
     const since = `although that node had no quorum since ${timeInWords(split.from)}`
-    for (const call of calls) if (isCutOff(call) && showsLease(call)) yield `${leaseInWords(call)}, ${since}.`
-    for (const read of reads) if (isCutOff(read) && hasSucceeded(read)) yield `${readInWords(read)}, ${since}.`
+    for (const call of leaseCalls.filter(isCutOff))
+      yield covers(split, call.tracked) && showsLease(call) ? `${leaseInWords(call)}, ${since}.` : upheld
+    for (const read of reads.filter(isCutOff))
+      yield covers(split, read.tracked) && hasSucceeded(read) ? `${readInWords(read)}, ${since}.` : upheld
   }
 }
 
-function stalledMajorities(evidence: Evidence): Iterable<string> {
+function stalledMajorities(evidence: Evidence): Cases {
   return failedProbes(evidence, 'majority', boundFor(evidence, electionBoundMs))
 }
 
 // ---- recovery
 
-function blockedLocks(evidence: Evidence): Iterable<string> {
+function blockedLocks(evidence: Evidence): Cases {
   return failedProbes(evidence, 'recovery', boundFor(evidence, recoveryBoundMs))
 }
 
-function* failedProbes({ probes, grants, now }: Evidence, of: Probe['of'], boundMs: number): Iterable<string> {
+/** A probe that still has time is no case yet. */
+function* failedProbes({ probes, grants, now }: Evidence, of: Probe['of'], boundMs: number): Cases {
   for (const { client, node, lock, startedAt } of probes.filter((probe) => probe.of === of)) {
-    const receivedAt = grants.find((grant) => grant.client === client)?.receivedAt ?? now
-    if (receivedAt >= startedAt + boundMs)
+    const grant = grants.find((each) => each.client === client)
+    if ((grant?.receivedAt ?? now) >= startedAt + boundMs)
       yield `A new client requested lock ${lock} at ${node} at ${timeInWords(startedAt)}, and did not get it within ${boundMs / 1000} s.`
+    else if (grant !== undefined) yield upheld
   }
 }
 
-function* unansweredCalls(evidence: Evidence): Iterable<string> {
+/** Every call that is open when the cluster heals gets a response. */
+function* unansweredCalls(evidence: Evidence): Cases {
   const { calls, reads, healedAt, now } = evidence
-  if (now < healedAt + boundFor(evidence, recoveryBoundMs)) return
+  const isDue = now >= healedAt + boundFor(evidence, recoveryBoundMs)
   for (const { node, tracked } of [...calls.filter((call) => !call.isAbandoned), ...reads]) {
-    if (tracked.sentAt <= healedAt && tracked.repliedAt === Infinity)
-      yield `A call that was sent to ${node} at ${timeInWords(tracked.sentAt)} never got a response.`
+    if (tracked.sentAt > healedAt || tracked.repliedAt <= healedAt) continue
+    if (tracked.repliedAt < Infinity) yield upheld
+    else if (isDue) yield `A call that was sent to ${node} at ${timeInWords(tracked.sentAt)} never got a response.`
+  }
+}
+
+function* failedReads({ reads, now }: Evidence): Cases {
+  for (const read of reads.filter(({ isProbe }) => isProbe === true)) {
+    const { sentAt, repliedAt } = read.tracked
+    if ((hasSucceeded(read) ? repliedAt : now) > sentAt + readBoundMs)
+      yield `A read of lock ${read.lock} was sent to ${read.node} at ${timeInWords(sentAt)}, and did not succeed within ${readBoundMs / 1000} s.`
+    else if (hasSucceeded(read)) yield upheld
+  }
+}
+
+// ---- retries
+
+/** A request that has been granted never gets a second token, and never joins the queue again. */
+function* repeatedGrants({ calls, grants }: Evidence): Cases {
+  for (const grant of grants) {
+    const retries = { from: grant.receivedAt, until: firstSentAt(calls, grant.requestId) + deduplicationMs }
+    for (const call of calls) {
+      const result = call.kind === 'acquire' && call.requestId === grant.requestId ? resultOf(call) : null
+      const { sentAt, repliedAt } = call.tracked
+      if (result === null || repliedAt === grant.receivedAt || !includes(retries, repliedAt)) continue
+      const retry = `${grantInWords(grant)}. At ${timeInWords(repliedAt)}, the same request`
+      if (result.kind === 'granted' && result.token !== grant.token) yield `${retry} got token ${result.token}.`
+      else if (result.kind === 'stillWaiting' && sentAt >= grant.receivedAt) yield `${retry} was queued again.`
+      else yield upheld
+    }
+  }
+}
+
+/** All responses to the opening of a session name the same session, even after it has ended. */
+function* repeatedOpenings({ calls }: Evidence): Cases {
+  const openings = calls.filter((call) => call.kind === 'openSession').filter((call) => sessionOf(call) !== null)
+  for (const [first, retry] of pairsOf(openings)) {
+    if (first.requestId !== retry.requestId || retry.tracked.repliedAt >= first.tracked.sentAt + deduplicationMs)
+      continue
+    yield sessionOf(first) === sessionOf(retry)
+      ? upheld
+      : `Client ${first.client} opened session ${sessionOf(first)}. At ${timeInWords(retry.tracked.repliedAt)}, the same request opened ${sessionOf(retry)}.`
   }
 }
 

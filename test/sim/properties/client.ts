@@ -1,13 +1,13 @@
 // A client of a schedule. Steps tell it which locks to request, and make it misbehave. By itself it does what the manual asks
 // of every client: it renews its leases, polls while it waits, and retries at another node with the same request ID.
 // Some clients with a session follow ZooKeeper's recipe instead of polling: they join the queue, and then read the lock.
-import type { NodeId, SessionId, Token } from '../../../src/base/ids.ts'
-import { grantsOf, queuedSequenceOf, resultOf, showsSessionEnd } from './history.ts'
+import type { NodeId, SessionId } from '../../../src/base/ids.ts'
+import { grantsOf, queuedSequenceOf, reportsGrant, resultOf, showsLease, showsSessionEnd } from './history.ts'
 import type { Call, Grant, Read, Request } from './history.ts'
 import { isPending } from './recorder.ts'
 import type { Recorder } from './recorder.ts'
 import { shortPollMs, ttlMs } from './schedule.ts'
-import type { ClientStep, Usage } from './schedule.ts'
+import type { ClientStep, RepeatStep, Usage } from './schedule.ts'
 
 /** All clients renew at the multiples of this interval, so leases often expire together, as after a batched renewal. */
 const renewalIntervalMs = ttlMs / 4
@@ -15,16 +15,29 @@ const renewalIntervalMs = ttlMs / 4
 const timeoutMs = 1000
 const readIntervalMs = 250
 
+const callsInWords = {
+  acquire: 'granted request',
+  renewGrant: 'renewal of a grant',
+  release: 'release',
+  openSession: 'opening of a session',
+  renewSession: 'renewal of a session',
+  closeSession: 'closing of a session',
+} as const satisfies Record<Request['kind'], string>
+
 interface LockRequest {
   readonly id: string
   readonly lock: string
   usage: Usage
   readonly attempts: Call[]
   readonly reads: Read[]
+  /** `grantOf` stores the first grant here, because a client asks for it after every tick. */
+  grant?: Grant | undefined
 }
 
 interface Session {
-  readonly opening: Call
+  readonly requestId: string
+  /** The call that opens the session; null while it has to be sent or retried. */
+  opening: Call | null
   /** Null until the response to `opening` arrives. */
   id: SessionId | null
 }
@@ -45,7 +58,9 @@ export class Client {
   #requestCount = 0
   /** The calls whose end the client has not handled yet. */
   readonly #openCalls = new Set<Call>()
-  #lastRelease: { kind: 'release'; lock: string; token: Token } | null = null
+  /** The last successful call of each kind. */
+  readonly #succeeded = new Map<Request['kind'], Call>()
+  #hasHeldLock = false
   /** The time of the next renewal; Infinity once the client is finishing. */
   #renewAt = 0
 
@@ -77,7 +92,7 @@ export class Client {
 
   /** Whether the client has ever released a lock, and so has held one. */
   get hasHeldLock(): boolean {
-    return this.#lastRelease !== null
+    return this.#hasHeldLock
   }
 
   /** From now on the client reaches only these nodes, and its connections to the others break. */
@@ -118,6 +133,15 @@ export class Client {
     return action
   }
 
+  /** Sends the last successful call of this kind again. Returns that in words, or null if there is no such call. */
+  repeat(kind: RepeatStep['call'], node: NodeId): string | null {
+    const call = this.#succeeded.get(kind)
+    if (call === undefined) return null
+    this.#node = node
+    this.#send({ ...call, isRetry: true })
+    return `sends its last ${callsInWords[kind]} again, to ${node}`
+  }
+
   #retry(preferred: string): string | null {
     const request = this.#requestFor(preferred, ({ attempts }) => attempts.length > 0)
     if (request === undefined) return null
@@ -128,13 +152,9 @@ export class Client {
 
   #releaseEarly(preferred: string): string | null {
     const request = this.#requestFor(preferred, (each) => grantOf(each) !== null)
-    if (request !== undefined) {
-      this.#release(request)
-      return `releases lock ${request.lock} at ${this.#node}`
-    }
-    if (this.#lastRelease?.lock !== preferred) return null
-    this.#send(this.#lastRelease)
-    return `repeats its release of lock ${preferred} at ${this.#node}`
+    if (request === undefined) return null
+    this.#release(request)
+    return `releases lock ${request.lock} at ${this.#node}`
   }
 
   #hangUp(): string | null {
@@ -206,11 +226,13 @@ export class Client {
     this.#openCalls.delete(call)
     const result = resultOf(call)
     if (result === null && call.node === this.#node) this.#moveOn()
+    if (showsLease(call) || result?.kind === 'released' || result?.kind === 'done') this.#succeeded.set(call.kind, call)
     if (call === this.#session?.opening) {
-      if (result?.kind === 'sessionOpened') this.#session.id = result.session
+      if (result === null) this.#session.opening = null
+      else if (result.kind === 'sessionOpened') this.#session.id = result.session
       else this.#session = null
     } else if (call.kind === 'release' || call.kind === 'closeSession') {
-      if (result === null) this.#send(call)
+      if (result === null) this.#send({ ...call, isRetry: true })
     } else if (showsSessionEnd(call)) {
       if ('session' in call && call.session === this.#session?.id) this.#endSession()
     } else if (result?.kind === 'rejected' && 'lock' in call) {
@@ -226,12 +248,16 @@ export class Client {
     if (!this.#readsWhileQueued || queued === undefined || now >= queued.tracked.sentAt + request.usage.waitMs)
       return this.#attempt(request)
     const lastReadAt = request.reads.at(-1)?.tracked.sentAt ?? -Infinity
-    if (now >= lastReadAt + readIntervalMs) request.reads.push(this.#recorder.read(this.#node, request.lock, queued))
+    if (now >= lastReadAt + readIntervalMs)
+      request.reads.push(this.#recorder.read(this.#node, request.lock, { follows: queued }))
   }
 
   /** Sends an attempt for the request, or first opens the session that it needs. */
   #attempt(request: LockRequest): void {
-    if (this.#usesSessions) this.#session ??= { opening: this.#send({ kind: 'openSession' }), id: null }
+    if (this.#usesSessions) {
+      this.#session ??= { requestId: this.#nextRequestId(), opening: null, id: null }
+      this.#session.opening ??= this.#send({ kind: 'openSession', requestId: this.#session.requestId })
+    }
     if (this.#session?.id === null) return
     const { id: requestId, lock, usage } = request
     const session = this.#session?.id ?? null
@@ -245,8 +271,8 @@ export class Client {
     const grant = grantOf(request)
     if (grant === null) return
     this.#requests.delete(request.lock)
-    this.#lastRelease = { kind: 'release', lock: request.lock, token: grant.token }
-    this.#send(this.#lastRelease)
+    this.#hasHeldLock = true
+    this.#send({ kind: 'release', lock: request.lock, token: grant.token })
   }
 
   /** Returns whether the client has a lease. */
@@ -266,7 +292,7 @@ export class Client {
     return hasLease
   }
 
-  #send(request: Request): Call {
+  #send(request: Request & Pick<Call, 'isRetry'>): Call {
     const call = this.#recorder.send(this.name, this.#node, request)
     this.#openCalls.add(call)
     return call
@@ -300,8 +326,10 @@ export class Client {
   }
 }
 
-function grantOf({ attempts, reads }: LockRequest): Grant | null {
-  return grantsOf(attempts, reads)[0] ?? null
+function grantOf(request: LockRequest): Grant | null {
+  const { attempts, reads } = request
+  if (request.grant === undefined && reportsGrant(attempts, reads)) request.grant = grantsOf(attempts, reads)[0]
+  return request.grant ?? null
 }
 
 function isOfRequest(call: Call, request: LockRequest): boolean {

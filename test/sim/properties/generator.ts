@@ -2,7 +2,7 @@
 // time come together, and independent steps seldom do that. So the generator draws whole episodes: calls, a partition,
 // calls on both sides, and the healing. Independent steps come between and within the episodes.
 import { fc } from '../../support/fast-check.ts'
-import { clientNames, conditions, lockNames, shapes, ttlMs, waitMaxMs } from './schedule.ts'
+import { callKinds, clientNames, conditions, lockNames, shapes, ttlMs, waitMaxMs } from './schedule.ts'
 import type { ClientStep, Condition, NodeSelector, PartitionStep, Schedule, Step } from './schedule.ts'
 import { ShrinkingSchedules } from './shrinking.ts'
 
@@ -42,6 +42,16 @@ const acquire: fc.Arbitrary<Step> = fc.record({
 
 const read: fc.Arbitrary<Step> = fc.record({ kind: fc.constant('read'), lock, at: node })
 
+const readEverywhere: fc.Arbitrary<Step> = fc.record({ kind: fc.constant('readEverywhere'), lock })
+
+const repeat: fc.Arbitrary<Step> = fc.record({
+  kind: fc.constant('repeat'),
+  // The calls that create something can do the most harm if they take effect twice.
+  call: fc.constantFrom(...callKinds, 'acquire', 'openSession'),
+  client,
+  at: node,
+})
+
 function clientStep(kind: ClientStep['kind']): fc.Arbitrary<Step> {
   return fc.record({ kind: fc.constant(kind), client, lock, at: node })
 }
@@ -50,6 +60,7 @@ const call = weighted(
   [14, acquire],
   [8, read],
   [5, clientStep('release')],
+  [4, repeat],
   [3, clientStep('retry')],
   [2, clientStep('hangUp')],
   [1, clientStep('renew')],
@@ -59,16 +70,22 @@ const call = weighted(
   [1, clientStep('kill')],
 )
 
+const crash: fc.Arbitrary<Step> = fc.record({ kind: fc.constant('crash'), at: node, isPowerLoss: fc.boolean() })
+const restart = fc.constant<Step>({ kind: 'restart' })
+const heal: fc.Arbitrary<Step> = fc.record({ kind: fc.constant('heal'), isReset: fc.boolean() })
+const deliverHeld = fc.constant<Step>({ kind: 'deliverHeld' })
+
 const machineFault = weighted<Step>(
-  [3, fc.record({ kind: fc.constant('crash'), at: node, isPowerLoss: fc.boolean() })],
-  [3, fc.constant({ kind: 'restart' })],
+  [3, crash],
+  [3, restart],
   [2, fc.record({ kind: fc.constant('pause'), at: node, ms: fc.oneof(anyMs, fc.constant(1500)) })],
 )
 
 const linkFault = weighted<Step>(
   [1, fc.record({ kind: fc.constant('isolate'), at: node })],
   [2, fc.record({ kind: fc.constantFrom('cutLink', 'cutOneWay', 'reset'), from: node, to: node })],
-  [1, fc.constant({ kind: 'heal' })],
+  [1, heal],
+  [1, deliverHeld],
 )
 
 const pass: fc.Arbitrary<Step> = fc.record({ kind: fc.constant('pass'), ms: anyMs })
@@ -124,8 +141,21 @@ function spreadOver(ms: number): fc.Arbitrary<Step[]> {
   })
 }
 
-/** For a moment after an election, the former leader may still consider itself the leader. Both get calls. */
-const election = concat(burst, fc.constant([{ kind: 'awaitElection', ms: 1100 }]), burst)
+/**
+ * For a moment after an election, the former leader may still consider itself the leader, and the new one has committed
+ * nothing. Both get calls, their followers get reads, and messages of earlier terms arrive.
+ */
+const election = concat(
+  burst,
+  maybe(readEverywhere),
+  fc.constant([{ kind: 'awaitElection', ms: 1100 }]),
+  maybe(deliverHeld),
+  maybe(readEverywhere),
+  burst,
+)
+
+/** A renewal hides an earlier response that has guaranteed too much, so other calls are sometimes the last before a silence. */
+const fallingSilent = concat(listOf(repeat, 0, 4), fc.tuple(silence))
 
 /** A holder releases, and others ask for locks, so that a side with a quorum has something to pass on. */
 const rivalry = concat(listOf(clientStep('release'), 0, 2), listOf(acquire, 1, 3))
@@ -135,20 +165,41 @@ function during(ms: number): fc.Arbitrary<Step[]> {
   if (ms < 1000) return concat(burst, spreadOver(ms))
   const busy = concat(spreadOver(ms - 1000), fc.constant([{ kind: 'probeMajority' }]))
   if (ms < ttlMs) return concat(election, rivalry, busy)
-  return concat(election, rivalry, weighted([4, busy], [1, concat(spreadOver(400), listOf(silence, 1, 1))]))
+  return concat(election, rivalry, weighted([4, busy], [1, concat(spreadOver(400), fallingSilent)]))
 }
 
 function concat(...parts: fc.Arbitrary<Step[]>[]): fc.Arbitrary<Step[]> {
   return fc.tuple(...parts).map((lists) => lists.flat())
 }
 
+function maybe(step: fc.Arbitrary<Step>): fc.Arbitrary<Step[]> {
+  return listOf(step, 0, 1)
+}
+
 function pause(...durationsMs: number[]): fc.Arbitrary<Step[]> {
   return fc.constantFrom(...durationsMs).map((ms) => [{ kind: 'pass', ms }])
 }
 
-/** Without a healing, the next partition follows directly. */
+/** A node that has missed much needs a snapshot. Calls and faults meet it while it receives or has just installed one. */
+const catchingUp = concat(
+  listOf(fc.constant({ kind: 'awaitSnapshot', ms: 600 }), 1, 2),
+  listOf(weighted([4, call], [2, readEverywhere], [1, crash]), 1, 3),
+  fc.tuple(restart),
+)
+
+/** Some nodes restart before the held messages reach them. Without a healing, the next partition follows directly. */
 const healing = weighted<Step[]>(
-  [5, concat(fc.constant([{ kind: 'heal' }, { kind: 'restart' }]), burst, pause(0, 20, 300, 1200))],
+  [
+    5,
+    concat(
+      weighted<Step[]>([3, fc.constant([])], [1, fc.tuple(crash)]),
+      fc.tuple(heal, restart),
+      burst,
+      weighted([3, pause(0, 20, 300, 1200)], [1, catchingUp]),
+      maybe(readEverywhere),
+      maybe(deliverHeld),
+    ),
+  ],
   [1, fc.constant([])],
 )
 
@@ -172,6 +223,7 @@ const movingPartition = listOf(
 const episode = concat(
   listOf(acquire, 2, 5),
   pause(20, 100),
+  maybe(deliverHeld),
   burst,
   weighted([4, steadyPartition], [1, movingPartition]),
   healing,
@@ -196,7 +248,7 @@ const abandonedQueue = concat(
       clients.map((client) => ({ kind: 'acquire', client, lock, at, waitMs: waitMaxMs, polls, holdMs: null })),
     ),
   pause(100, 600),
-  listOf(silence, 1, 1),
+  fallingSilent,
 )
 
 /** An episode, and the independent steps that follow it. */

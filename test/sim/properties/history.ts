@@ -21,13 +21,15 @@ export type Request =
       readonly pollMs: number
     }
   | { readonly kind: 'renewGrant' | 'release'; readonly lock: string; readonly token: Token }
-  | { readonly kind: 'openSession' }
+  | { readonly kind: 'openSession'; readonly requestId: string }
   | { readonly kind: 'renewSession' | 'closeSession'; readonly session: SessionId }
 
 export type Call = Request & {
   readonly client: string
   readonly node: NodeId
   readonly tracked: CallTiming
+  /** Whether the client has sent the same call before. Polls and regular renewals do not count. */
+  readonly isRetry?: boolean
   /** Whether the client disconnected before the response. */
   isAbandoned: boolean
 }
@@ -38,6 +40,8 @@ export interface Read {
   readonly tracked: TrackedRead
   /** If a waiting client reads the lock to learn of its grant: the call that told it its queue position. */
   readonly follows?: Call | undefined
+  /** Whether the read tests the healed cluster, and so must succeed. */
+  readonly isProbe?: boolean
 }
 
 export interface Period {
@@ -107,6 +111,10 @@ export function grantsOf(calls: readonly Call[], reads: readonly Read[] = []): r
   return [...grants.values()]
 }
 
+export function reportsGrant(calls: readonly Call[], reads: readonly Read[]): boolean {
+  return calls.some((call) => grantInResponse(call) !== null) || reads.some((read) => grantInRead(read) !== null)
+}
+
 function grantInResponse(call: Call): Grant | null {
   const result = resultOf(call)
   if (call.kind !== 'acquire' || result?.kind !== 'granted') return null
@@ -132,22 +140,22 @@ export function queuedSequenceOf(call: Call): Sequence | null {
 /** The periods in which clients relied on their locks, in the order of their grants. */
 export function holdsOf(calls: readonly Call[], reads: readonly Read[] = []): readonly Hold[] {
   return grantsOf(calls, reads).flatMap((grant) => {
-    const givenUpAt = calls.find((call) => givesUp(call, grant))?.tracked.sentAt ?? Infinity
-    const periods = calls
+    const ofHolder = calls.filter(({ client }) => client === grant.client)
+    const givenUpAt = ofHolder.find((call) => givesUp(call, grant))?.tracked.sentAt ?? Infinity
+    const periods = ofHolder
       .flatMap((call) => guaranteeOf(call, grant) ?? [])
       .map(({ from, until }) => ({ from: Math.max(from, grant.receivedAt), until: Math.min(until, givenUpAt) }))
     return joined(periods).map((period) => ({ grant, ...period }))
   })
 }
 
-function givesUp(call: Call, { client, token, session }: Grant): boolean {
-  if (call.client !== client) return false
+function givesUp(call: Call, { token, session }: Grant): boolean {
   return (call.kind === 'release' && call.token === token) || (call.kind === 'closeSession' && call.session === session)
 }
 
 /** The period for which a response guarantees this grant (S5); null if it does not concern the grant. */
-function guaranteeOf(call: Call, { client, token, session }: Grant): Period | null {
-  const result = call.client === client ? resultOf(call) : null
+function guaranteeOf(call: Call, { token, session }: Grant): Period | null {
+  const result = resultOf(call)
   const { sentAt, repliedAt } = call.tracked
   const validFor = (ms: number) => ({ from: repliedAt, until: sentAt + ms })
   if (result?.kind === 'granted' || result?.kind === 'grantRenewed')
@@ -167,6 +175,15 @@ function joined(periods: readonly Period[]): readonly Period[] {
     else result.push({ ...period })
   }
   return result
+}
+
+/** The session that a call names or, for an opening, that its response names. */
+export function sessionOf(call: Call): SessionId | null {
+  if (call.kind !== 'openSession') return 'session' in call ? call.session : null
+  const result = resultOf(call)
+  const namesSession =
+    result?.kind === 'sessionOpened' || (result?.kind === 'rejected' && result.code === 'session_ended')
+  return namesSession ? result.session : null
 }
 
 /** Whether the response says that the call's session has ended, or has ended it. */

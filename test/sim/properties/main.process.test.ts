@@ -24,7 +24,7 @@ const [plain, planted] = Array.from(
 
 /** The times and nodes of a schedule change with the code, so the comparison ignores digits. */
 function missingFrom(lines: readonly string[], excerpt: readonly string[] = ['no excerpt']): string[] {
-  const patternOf = (line: string) => line.replaceAll(/\d/g, '0')
+  const patternOf = (line: string) => line.replaceAll(/\d+/g, '0')
   return excerpt.filter((line) => !lines.map(patternOf).includes(patternOf(line)))
 }
 
@@ -39,7 +39,23 @@ t.test('a short run prints the properties, and does not fail for the situations 
 t.test('--minutes ends the search with a result', async (t) => {
   const { status, lines } = partitions('--minutes 0.001 --seed 5')
   t.equal(status, 0)
-  t.ok(lines.includes('ok 1 - No two clients hold a lock at once (S1).'))
+  t.match(lines.join('\n'), /^ok 1 - No two clients hold a lock at once \(S1\)\. Cases: [1-9]/m)
+})
+
+t.test('a property without a case is skipped, and so are the internal checks under --clients-only', async (t) => {
+  const { status, lines } = partitions('--runs 1 --clients-only')
+  t.equal(status, 0)
+  t.match(lines.join('\n'), /^ok \d+ - A lease that is not renewed ends .* # SKIP no schedule had a case for it$/m)
+  t.match(lines.join('\n'), /^ok \d+ - The simulator's internal checks .* # SKIP --clients-only turns them off$/m)
+})
+
+t.test('an internal check that fails names its line in the sources', async (t) => {
+  const { status, lines } = partitions("--no-shrink --mutant 'a granted vote is not stored'")
+  t.equal(status, 1)
+  const output = lines.join('\n')
+  t.match(output, /^not ok \d+ - The simulator's internal checks/m)
+  const [, file = '', line] = /^# An internal check failed at .* s, in (\S+\.ts):(\d+): /m.exec(output) ?? []
+  t.match(readFileSync(join(root, file), 'utf8').split('\n')[Number(line) - 1], /\bassert\(/)
 })
 
 t.test("the README's planted bug shrinks to at most eight steps, and the printed command replays it", async (t) => {
@@ -51,6 +67,7 @@ t.test("the README's planted bug shrinks to at most eight steps, and the printed
   }
   const steps = stepsOf(found.lines)
   t.ok(steps.length <= 8, 'the schedule is short', { steps })
+  t.match(steps.join('\n'), /The network splits/)
   t.same(missingFrom(found.lines, planted?.excerpt), [], "the README's excerpt is real")
 
   const [, replayFlags] = /Replay it with: npm test -- partitions (.+)/.exec(found.lines.join('\n')) ?? []
@@ -65,6 +82,7 @@ t.test('an invalid flag is named, and nothing runs', async (t) => {
     '--runs 0': /^--runs must be an integer of at least 1, not "0"/,
     '--seed abc': /^--seed must be an integer/,
     '--minutes soon': /^--minutes must be a positive number/,
+    '--property speed': /^--property must be one of exclusion, /,
     '--mutant nothing': /^there is no mutant "nothing"/,
   }
   for (const [flags, stderr] of Object.entries(messages)) t.match(partitions(flags), { status: 2, lines: [''], stderr })

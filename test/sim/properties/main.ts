@@ -6,8 +6,11 @@
 //   --runs N        run N schedules
 //   --minutes M     run for M minutes, with a fresh seed unless --seed is given
 //   --seed S        draw the schedules from this seed
+//   --clients-only  turn off the simulator's internal checks, so that only the clients' history decides
+//   --property P    judge only this property, such as exclusion
 //   --mutant NAME   plant this bug from test/mutants/catalog in a copy of the build
 //   --schedule N    run only the seed's Nth schedule, to replay a failure
+//   --no-shrink     print a failing schedule as it was drawn
 //   --script        also print a failure as a test for test/sim/histories
 import { spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
@@ -16,18 +19,21 @@ import { join } from 'node:path'
 import { BuildCopy } from '../../mutants/build-copy.ts'
 import { checkFlag, readFlags } from '../../support/commands/flags.ts'
 import { whenInterrupted } from '../../support/commands/interrupted.ts'
-import type { Search } from './property.ts'
-
-/** Is set for the process that runs in the copy, where the mutant is planted already. */
-const plantedVariable = 'TEST_MUTANT_IS_PLANTED'
+import { root } from '../../support/compiled.ts'
+import { propertyNames } from './checker.ts'
+import type { SearchOptions } from './property.ts'
+import { checkoutVariable } from './source-location.ts'
 
 const { values: flags } = readFlags(import.meta.url, {
   options: {
     runs: { type: 'string' },
     minutes: { type: 'string' },
     seed: { type: 'string' },
+    'clients-only': { type: 'boolean', default: false },
+    property: { type: 'string' },
     mutant: { type: 'string' },
     schedule: { type: 'string' },
+    'no-shrink': { type: 'boolean', default: false },
     script: { type: 'boolean', default: false },
   },
 })
@@ -36,19 +42,30 @@ const seed = integerFlag('seed', 0)
 const only = integerFlag('schedule', 1)
 const minutes = flags.minutes === undefined ? undefined : Number(flags.minutes)
 checkFlag(minutes === undefined || minutes > 0, `--minutes must be a positive number, not "${flags.minutes}"`)
+const property = propertyNames.find((name) => name === flags.property)
+checkFlag(property === flags.property, `--property must be one of ${propertyNames.join(', ')}, not "${flags.property}"`)
 
-if (flags.mutant === undefined || process.env[plantedVariable] !== undefined) await search()
+const isInCopy = process.env[checkoutVariable] !== undefined
+if (flags.mutant === undefined || isInCopy) await search()
 else process.exitCode = await searchInCopy(flags.mutant)
 
 async function search(): Promise<void> {
   // tap prints its header when it is loaded, so it must wait until the flags are accepted.
   const { t } = await import('tap')
   const { checkPartitions, defaultRuns, fixedSeed } = await import('./property.ts')
-  const extent: Pick<Search, 'seed' | 'runs' | 'limitMs'> =
+  const extent: Pick<SearchOptions, 'seed' | 'runs' | 'limitMs'> =
     minutes === undefined
       ? { seed: seed ?? fixedSeed, runs: runs ?? defaultRuns }
       : { seed: seed ?? randomInt(2 ** 31), runs: runs ?? Infinity, limitMs: minutes * 60_000 }
-  await checkPartitions(t, { ...extent, only, mutant: flags.mutant, printsScript: flags.script })
+  await checkPartitions(t, {
+    ...extent,
+    only,
+    property,
+    isClientsOnly: flags['clients-only'],
+    mutant: flags.mutant,
+    skipsShrinking: flags['no-shrink'],
+    printsScript: flags.script,
+  })
 }
 
 /** Runs this command again in a copy of the build that has the bug. Returns its exit code. */
@@ -59,7 +76,7 @@ async function searchInCopy(name: string): Promise<number> {
   using copy = new BuildCopy()
   copy.apply(mutant.edits)
   const program = join(copy.root, 'build/test/sim/properties/main.js')
-  const env = { ...process.env, [plantedVariable]: 'true' }
+  const env = { ...process.env, [checkoutVariable]: root }
   const child = spawn(process.execPath, [program, ...process.argv.slice(2)], { env, stdio: 'inherit' })
   whenInterrupted((signal) => child.kill(signal))
   const [exitCode] = await once(child, 'exit')

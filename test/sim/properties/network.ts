@@ -1,5 +1,7 @@
-// The state of the network during a schedule: the directions that are cut, a flapping link, and the partitions so far.
+// The state of the network during a schedule: the directions that are cut, a flapping link, and the partitions and
+// late messages so far.
 import type { NodeId } from '../../../src/base/ids.ts'
+import type { HeldFrame } from '../machines/link.ts'
 import type { Partition } from './history.ts'
 import type { Recorder } from './recorder.ts'
 import type { Shape } from './schedule.ts'
@@ -11,7 +13,15 @@ interface CurrentPartition {
   readonly from: number
 }
 
+/** A message that a cut has held, and that was delivered after the healing. */
+export interface LateMessage {
+  readonly sentAt: number
+  readonly deliveredAt: number
+  readonly hasReceiverRestarted: boolean
+}
+
 export class Network {
+  readonly lateMessages: LateMessage[] = []
   readonly #recorder: Recorder
   #cuts: readonly Direction[] = []
   #current: CurrentPartition | null = null
@@ -57,6 +67,19 @@ export class Network {
   heal(): void {
     this.#endPartition()
     this.#setCuts([])
+  }
+
+  /** Resets the connections that are cut, so that they deliver nothing when they heal. */
+  resetCutLinks(): void {
+    for (const [from, to] of this.#cuts) this.#recorder.reset(from, to)
+  }
+
+  /** Returns the messages that were delivered. */
+  deliverHeld(): readonly HeldFrame[] {
+    const frames = this.#recorder.deliverHeld()
+    for (const { sentAt, receiver } of frames)
+      this.lateMessages.push({ sentAt, deliveredAt: this.#recorder.now, hasReceiverRestarted: !receiver.process.alive })
+    return frames
   }
 
   /** Takes a flapping link down or up, if that is due. */

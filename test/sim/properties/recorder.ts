@@ -4,15 +4,17 @@ import { unreachable } from '../../../src/base/assert.ts'
 import { asLockName, asRequestId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
+import type { HeldFrame } from '../machines/link.ts'
 import type { Scenario } from '../scenario/parameters.ts'
 import { Script } from '../world/script.ts'
 import type { TrackedCall } from '../world/script.ts'
 import type { Call, Read, Request } from './history.ts'
-import { conditions, ttlMs } from './schedule.ts'
+import { conditions, ttlMs, usualNetwork } from './schedule.ts'
 import type { Schedule } from './schedule.ts'
 
 export class Recorder {
   readonly script: Script
+  readonly nodes: readonly NodeId[]
   readonly calls: Call[] = []
   readonly reads: Read[] = []
   readonly #lines: string[] = []
@@ -20,19 +22,17 @@ export class Recorder {
   #unprintedMs = 0
   readonly #connections = new Map<Call, { readonly variable: string; readonly tracked: TrackedCall }>()
 
-  constructor({ members, seed, conditions: names }: Schedule) {
-    const scenario: Partial<Scenario> = Object.assign({ members }, ...names.map((name) => conditions[name].scenario))
+  constructor({ members, seed, conditions: names }: Schedule, { isClientsOnly }: { isClientsOnly: boolean }) {
+    const scenario: Partial<Scenario> = { members, network: usualNetwork, ...(isClientsOnly && { skipsChecks: true }) }
+    for (const name of names) Object.assign(scenario, conditions[name].scenario)
     this.script = new Script(scenario, `${seed}`)
+    this.nodes = this.script.world.machines.map(({ id }) => id)
     this.#print(`const script = new Script(${JSON.stringify(scenario)}, '${seed}').bootstrap()`)
     this.#print(`const [${this.nodes.join(', ')}] = script.world.machines`)
   }
 
   get now(): number {
     return this.script.now
-  }
-
-  get nodes(): readonly NodeId[] {
-    return this.script.world.machines.map(({ id }) => id)
   }
 
   /** The run so far, as the body of a test in test/sim/histories. */
@@ -63,6 +63,11 @@ export class Recorder {
     this.script.world.network.reset(from, to)
   }
 
+  deliverHeld(): readonly HeldFrame[] {
+    this.#print('script.world.network.deliverHeld()')
+    return this.script.world.network.deliverHeld()
+  }
+
   crash(node: NodeId, isPowerLoss: boolean): void {
     this.#print(`${node}.crash(${isPowerLoss})`)
     this.script.world.machine(node).crash(isPowerLoss)
@@ -85,15 +90,15 @@ export class Recorder {
 
   // ---- calls
 
-  read(node: NodeId, lock: string, follows?: Call): Read {
+  read(node: NodeId, lock: string, purpose: Pick<Read, 'follows' | 'isProbe'> = {}): Read {
     this.#print(`script.beginRead(${node}, asLockName('${lock}'))`)
     const tracked = this.script.beginRead(this.script.world.machine(node), asLockName(lock))
-    const read = { lock, node, tracked, follows }
+    const read = { lock, node, tracked, ...purpose }
     this.reads.push(read)
     return read
   }
 
-  send(client: string, node: NodeId, request: Request): Call {
+  send(client: string, node: NodeId, request: Request & Pick<Call, 'isRetry'>): Call {
     const variable = `call${this.calls.length + 1}`
     const { tracked, expression } = this.#submit(node, request)
     this.#print(`const ${variable} = ${expression} // ${client}`)
@@ -131,8 +136,10 @@ export class Recorder {
         }
         return { tracked: script.acquire(machine, fields), expression: `script.acquire(${node}, ${sourceOf(fields)})` }
       }
-      case 'openSession':
-        return { tracked: script.beginSession(machine, ttlMs), expression: `script.beginSession(${node}, ${ttlMs})` }
+      case 'openSession': {
+        const expression = `script.beginSession(${node}, ${ttlMs}, asRequestId('${request.requestId}'))`
+        return { tracked: script.beginSession(machine, ttlMs, asRequestId(request.requestId)), expression }
+      }
       case 'renewSession': {
         const expression = `script.renew(${node}, asSessionId('${request.session}'))`
         return { tracked: script.renew(machine, request.session), expression }

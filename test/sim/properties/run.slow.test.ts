@@ -1,14 +1,17 @@
 // Tests the running of a schedule: what its steps do to the cluster, and the script that repeats it.
 import { runInThisContext } from 'node:vm'
 import t from 'tap'
+import { assert } from '../../../src/base/assert.ts'
 import { asLockName, asRequestId, asSessionId, asToken } from '../../../src/base/ids.ts'
 import { fc } from '../../support/fast-check.ts'
 import { Script } from '../world/script.ts'
 import { schedules } from './generator.ts'
 import { grantsOf, holdsOf } from './history.ts'
-import { runSchedule } from './run.ts'
+import { Nodes } from './nodes.ts'
+import { allCriteria, hasFailed, runSchedule } from './run.ts'
 import { waitMaxMs } from './schedule.ts'
 import type { Schedule } from './schedule.ts'
+import { sourceLocationOf } from './source-location.ts'
 
 t.test('a holder that is confined to the minority loses its locks to a client of the majority', async (t) => {
   const usage = { waitMs: waitMaxMs, polls: true, holdMs: null }
@@ -34,8 +37,9 @@ t.test('a holder that is confined to the minority loses its locks to a client of
       { kind: 'probeMajority' },
     ],
   }
-  const { failure, situations, cluster } = runSchedule(schedule)
-  t.equal(failure, null)
+  const run = runSchedule(schedule)
+  const { situations, cluster } = run
+  t.notOk(hasFailed(run))
   const { calls, partitions, probes } = cluster.history
   const [split] = partitions
   const isInSplit = (time: number) => split !== undefined && split.from <= time && time < split.until
@@ -58,6 +62,34 @@ t.test('a holder that is confined to the minority loses its locks to a client of
     'takeover',
     'twoAndThree',
   ])
+})
+
+t.test('the internal checks only observe, so a schedule has the same history without them', async (t) => {
+  for (const schedule of fc.sample(schedules, 2)) {
+    const checked = runSchedule(schedule)
+    const unchecked = runSchedule(schedule, { ...allCriteria, isClientsOnly: true })
+    t.equal(unchecked.cluster.recorder.script.world.trace.hash, checked.cluster.recorder.script.world.trace.hash)
+    t.same(unchecked.judgments, checked.judgments)
+    t.equal(unchecked.cluster.recorder.script.world.lockChecks.index, 0, 'the checks have seen no entry')
+  }
+})
+
+t.test('an assertion in a node ends the run, but without the internal checks it ends only that node', async (t) => {
+  const failIn = (script: Script) => {
+    script.follower.process?.arrive(() => assert(false, 'a planted assertion'))
+    script.advance(10)
+  }
+  t.throws(() => failIn(new Script().bootstrap()), { message: 'a planted assertion' })
+
+  const script = new Script({ skipsChecks: true }).bootstrap()
+  const { id } = script.follower
+  const nodes = new Nodes(script.world)
+  failIn(script)
+  t.same(nodes.stopped, [id])
+  t.match(
+    nodes.uncaughtErrors.map(({ error }) => sourceLocationOf(error)),
+    [/^test\/sim\/properties\/run\.slow\.test\.ts:\d+$/],
+  )
 })
 
 t.test('the printed script repeats a run, entry for entry', async (t) => {

@@ -51,7 +51,10 @@ export type NetworkStep =
   | PartitionStep
   | { readonly kind: 'isolate'; readonly at: NodeSelector }
   | { readonly kind: 'cutLink' | 'cutOneWay' | 'reset'; readonly from: NodeSelector; readonly to: NodeSelector }
-  | { readonly kind: 'heal' }
+  /** With `isReset`, the cut connections do not survive, as when a firewall has forgotten them. */
+  | { readonly kind: 'heal'; readonly isReset: boolean }
+  /** The messages that cuts have held arrive, as far as their senders still run and have a new connection. */
+  | { readonly kind: 'deliverHeld' }
 
 export type MachineStep =
   | { readonly kind: 'crash'; readonly at: NodeSelector; readonly isPowerLoss: boolean }
@@ -82,11 +85,24 @@ export interface ClientStep {
   readonly at: NodeSelector
 }
 
+export const callKinds = ['acquire', 'renewGrant', 'release', 'openSession', 'renewSession', 'closeSession'] as const
+
+/** The client sends its last successful call of one kind again, with the same ID, as it would after a lost response. */
+export interface RepeatStep {
+  readonly kind: 'repeat'
+  readonly call: (typeof callKinds)[number]
+  readonly client: ClientName
+  readonly at: NodeSelector
+}
+
 export type Step =
   | { readonly kind: 'pass'; readonly ms: number }
   /** Time passes until a node wins an election, but for at most `ms`. */
   | { readonly kind: 'awaitElection'; readonly ms: number }
+  /** Time passes until a node begins to receive a snapshot or has installed one, but for at most `ms`. */
+  | { readonly kind: 'awaitSnapshot'; readonly ms: number }
   | { readonly kind: 'read'; readonly lock: Lock; readonly at: NodeSelector }
+  | { readonly kind: 'readEverywhere'; readonly lock: Lock }
   /** If a majority is split off cleanly, the split lasts until a new client has got a free lock at each of its nodes. */
   | { readonly kind: 'probeMajority' }
   /** After such a probe, in a clean split or a whole network, the clients send nothing until their leases must have expired. */
@@ -95,13 +111,25 @@ export type Step =
   | MachineStep
   | AcquireStep
   | ClientStep
+  | RepeatStep
+
+/** A message takes a millisecond, and a cut holds it until a step delivers it. */
+export const usualNetwork: Scenario['network'] = {
+  delayMinMs: 1,
+  delayMeanMs: 0,
+  loss: 0,
+  duplicate: 0,
+  reorder: 0,
+  backoff: false,
+  holdsFrames: true,
+}
 
 /** Conditions that hold throughout a schedule. Most of them bring rare paths of a node within reach of a short run. */
 export const conditions = {
   slowDisks: { sentence: 'A disk write takes up to 30 ms.', scenario: { writeMs: [1, 30] } },
   slowNetwork: {
     sentence: 'Messages take about 10 ms, and TCP backs off during a cut.',
-    scenario: { network: { delayMinMs: 2, delayMeanMs: 8, loss: 0, duplicate: 0, reorder: 0, backoff: true } },
+    scenario: { network: { ...usualNetwork, delayMinMs: 2, delayMeanMs: 8, backoff: true } },
   },
   smallAppends: { sentence: 'The leader sends only a few entries in each message.', scenario: { appendBytesMax: 300 } },
   shortLogs: {

@@ -2,7 +2,7 @@
 // This arbitrary shrinks the flat list of steps instead: it removes long runs of steps first, then single steps, and then
 // simplifies what is left. That takes a few hundred attempts, and also takes episodes apart.
 import { fc } from '../../support/fast-check.ts'
-import type { Schedule, Step } from './schedule.ts'
+import type { PartitionStep, Schedule, Step } from './schedule.ts'
 
 /** A simpler schedule. Candidates are tried in the order of their ranks. */
 interface Candidate {
@@ -88,7 +88,13 @@ function withSimplerSteps(schedule: Schedule): Schedule[] {
 function simplerThan(step: Step): Step[] {
   if (step.kind === 'acquire' && step.holdMs !== null) return [{ ...step, holdMs: null }]
   if (step.kind === 'acquire' && !step.polls) return [{ ...step, polls: true }]
+  if (step.kind === 'heal' && step.isReset) return [{ ...step, isReset: false }]
   if (step.kind !== 'partition') return []
+  const plainSplit: Step[] = step.shape === 'leaderInMinority' ? [] : [{ ...step, shape: 'leaderInMinority' }]
+  return [...plainSplit, ...withFewerConfined(step)]
+}
+
+function withFewerConfined(step: PartitionStep): Step[] {
   if (step.confined === 'holdersApart') return [{ ...step, confined: {} }]
   const entries = Object.entries(step.confined)
   return entries.map((_, position) => ({ ...step, confined: Object.fromEntries(entries.toSpliced(position, 1)) }))

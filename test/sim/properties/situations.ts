@@ -2,9 +2,10 @@
 // report counts them, and the run with the fixed seed fails if one is never reached.
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
 import type { Cluster } from './cluster.ts'
-import { grantsOf, holdsOf, includes, resultOf, showsSessionEnd } from './history.ts'
-import type { Call, Hold, Partition } from './history.ts'
-import { shortPollMs, ttlMs } from './schedule.ts'
+import { grantsOf, hasSucceeded, holdsOf, includes, resultOf, showsSessionEnd } from './history.ts'
+import type { Call, Hold, Partition, Read } from './history.ts'
+import type { NodeEvent } from './nodes.ts'
+import { callKinds, shortPollMs, ttlMs } from './schedule.ts'
 import type { Shape } from './schedule.ts'
 
 export const shapeLabels = {
@@ -36,9 +37,23 @@ export const situationLabels = {
   sessionReused: 'A session is used after its end',
   silence: 'The clients fall silent while a lock is held',
   nodeFault: 'A node is down or frozen during a partition',
+  lateMessage: 'A cut holds a message until after the healing',
+  lateMessageInLaterTerm: 'A held message arrives in a later term',
+  lateMessageAfterRestart: 'A held message reaches a restarted node',
+  followerReadInElection: 'A follower serves a read across an election',
+  snapshotAfterHealing: 'A healed node needs a snapshot',
+  acquireRetried: 'A request for a lock is retried',
+  renewGrantRetried: 'The renewal of a grant is retried',
+  releaseRetried: 'A release is retried',
+  openSessionRetried: 'The opening of a session is retried',
+  renewSessionRetried: 'The renewal of a session is retried',
+  closeSessionRetried: 'The closing of a session is retried',
 } as const
 
 export type Situation = Shape | keyof typeof situationLabels
+
+/** After a partition, the nodes have redialed each other within this time. */
+const reconnectMs = 3000
 
 /** Watches a cluster for the situations that leave no trace in its history. */
 export class SituationObserver {
@@ -53,6 +68,8 @@ export class SituationObserver {
   /** The situations so far. */
   get reached(): ReadonlySet<Situation> {
     const { calls, reads, partitions, probes, silences, healedAt } = this.#cluster.history
+    const { elections, snapshots } = this.#cluster.nodes
+    const { lateMessages } = this.#cluster.network
     const holds = holdsOf(calls, reads)
     // The recovery makes every holder release its locks, so its handovers do not count.
     const handovers = handoversOf(holds.filter(({ from }) => from <= healedAt))
@@ -82,27 +99,38 @@ export class SituationObserver {
         reads.some(({ tracked }) => includes(silence, tracked.sentAt) && typeof tracked.token === 'number'),
       ),
       sessionEndsWithLock: hasSessionEndedWithLock(calls),
+      lateMessage: lateMessages.length > 0,
+      lateMessageInLaterTerm: lateMessages.some(({ sentAt, deliveredAt }) =>
+        elections.some(({ at }) => includes({ from: sentAt, until: deliveredAt }, at)),
+      ),
+      lateMessageAfterRestart: lateMessages.some(({ hasReceiverRestarted }) => hasReceiverRestarted),
+      followerReadInElection: reads.some((read) => isAtFollowerAcrossElection(read, elections)),
+      snapshotAfterHealing: snapshots.some(({ node, at }) =>
+        lasting.some(
+          ({ majority, until }) => majority?.includes(node) === false && until <= at && at < until + reconnectMs,
+        ),
+      ),
     }
     const situations = Object.keys(inHistory) as (keyof typeof inHistory)[]
     return new Set([
       ...this.#observed,
       ...lasting.map(({ shape }) => shape),
       ...situations.filter((situation) => inHistory[situation]),
+      ...callKinds.filter((kind) => isRetried(calls, kind)).map((kind) => `${kind}Retried` as const),
     ])
   }
 
   #observe(): void {
-    const { machines, network, recorder, areClientsSilent } = this.#cluster
-    if (network.isPartitioned && machines.some(({ isUp, process }) => !isUp || process?.isPaused === true))
-      this.#observed.add('nodeFault')
-    const locks = [...recorder.script.world.lockChecks.state.locks.values()]
-    const hasSeveralWaiters = locks.some(({ queue }) => queue.length > 1)
+    const { nodes, network, recorder, areClientsSilent } = this.#cluster
+    if (network.isPartitioned && !recorder.nodes.every((node) => nodes.isRunning(node))) this.#observed.add('nodeFault')
+    const { hasSeveralWaiters } = nodes
     if (hasSeveralWaiters) this.#observed.add('severalWaiters')
     if (hasSeveralWaiters && areClientsSilent) this.#observed.add('abandonedQueue')
   }
 
   #areBothLeadersCalled(partition: Partition): boolean {
-    const { elections, history } = this.#cluster
+    const { history } = this.#cluster
+    const { elections } = this.#cluster.nodes
     return elections.some(({ node: successor, at }, position) => {
       const former = elections[position - 1]?.node
       if (former === successor || !includes(partition, at)) return false
@@ -142,6 +170,20 @@ function isTakeover(split: Partition, { former: { grant } }: Handover, calls: re
 
 function isAtMinority(split: Partition, { node, tracked }: Call): boolean {
   return split.majority?.includes(node) === false && includes(split, tracked.sentAt)
+}
+
+/** The read was open when the leadership passed from one other node to another. */
+function isAtFollowerAcrossElection(read: Read, elections: readonly NodeEvent[]): boolean {
+  const open = { from: read.tracked.sentAt, until: read.tracked.repliedAt }
+  const concernsOthers = (winner: NodeEvent, position: number) =>
+    winner.node !== read.node && elections[position - 1]?.node !== read.node
+  return (
+    hasSucceeded(read) && elections.some((each, position) => includes(open, each.at) && concernsOthers(each, position))
+  )
+}
+
+function isRetried(calls: readonly Call[], kind: Call['kind']): boolean {
+  return calls.some((call) => call.kind === kind && call.isRetry === true && resultOf(call) !== null)
 }
 
 function isHeldTogether({ grant, from }: Hold, other: Hold): boolean {

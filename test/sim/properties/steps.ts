@@ -2,11 +2,14 @@
 import { unreachable } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { outcomeOf } from '../world/script.ts'
+import type { Client } from './client.ts'
 import type { Cluster } from './cluster.ts'
 import { hasSucceeded, resultOf } from './history.ts'
 import type { Call } from './history.ts'
+import { awaitExpiry, probeMajority } from './liveness.ts'
 import { clientNames, waitMaxMs } from './schedule.ts'
-import type { AcquireStep, ClientStep, MachineStep, NetworkStep, PartitionStep, Step } from './schedule.ts'
+import type { NodeEvent } from './nodes.ts'
+import type { AcquireStep, ClientStep, MachineStep, NetworkStep, PartitionStep, RepeatStep, Step } from './schedule.ts'
 import { between, groupInWords, layoutOf } from './shapes.ts'
 import { listInWords, timedLine, timeInWords } from './words.ts'
 
@@ -32,7 +35,9 @@ export class StepRunner {
         this.#cluster.pass(step.ms)
         return
       case 'awaitElection':
-        return this.#awaitElection(step.ms)
+        return this.#awaitEvent(this.#cluster.nodes.elections, 'wins an election', step.ms)
+      case 'awaitSnapshot':
+        return this.#awaitEvent(this.#cluster.nodes.snapshots, 'gets a snapshot', step.ms)
       case 'probeMajority':
         return this.#probeMajority()
       case 'silence':
@@ -45,14 +50,20 @@ export class StepRunner {
       case 'reset':
       case 'heal':
         return this.#changeLinks(step)
+      case 'deliverHeld':
+        return this.#deliverHeld()
       case 'crash':
       case 'restart':
       case 'pause':
         return this.#changeMachines(step)
       case 'read':
         return this.#read(step.lock, this.#cluster.select(step.at))
+      case 'readEverywhere':
+        return this.#readEverywhere(step.lock)
       case 'acquire':
         return this.#acquire(step)
+      case 'repeat':
+        return this.#actAsClient(step, (client, node) => client.repeat(step.call, node))
       case 'retry':
       case 'release':
       case 'renew':
@@ -61,7 +72,7 @@ export class StepRunner {
       case 'closeSession':
       case 'reuseSession':
       case 'kill':
-        return this.#actAsClient(step)
+        return this.#actAsClient(step, (client, node) => client.perform(step.kind, step.lock, node))
       default:
         return unreachable(step)
     }
@@ -71,18 +82,18 @@ export class StepRunner {
     this.#narration.push({ at: this.#cluster.recorder.now, compose })
   }
 
-  #awaitElection(ms: number): void {
-    const { elections } = this.#cluster
-    const count = elections.length
+  /** Lets time pass until the list of events grows, but for at most `ms`. */
+  #awaitEvent(events: readonly NodeEvent[], eventInWords: string, ms: number): void {
+    const count = events.length
     const endsAt = this.#cluster.recorder.now + ms
     this.#tell(() => {
-      const next = elections[count]
+      const next = events[count]
       return next !== undefined && next.at <= endsAt
-        ? `Time passes until ${next.node} wins an election.`
+        ? `Time passes until ${next.node} ${eventInWords}.`
         : `${ms} ms pass.`
     })
-    // Short ticks let the next steps meet a leader that has committed nothing yet.
-    this.#cluster.pass(ms, () => elections.length > count, { tickMs: 1 })
+    // Short ticks let the next steps meet a leader that has committed nothing yet, or a snapshot that is under way.
+    this.#cluster.pass(ms, () => events.length > count, { tickMs: 1 })
   }
 
   #probeMajority(): void {
@@ -91,7 +102,7 @@ export class StepRunner {
     this.#tell(
       () => `New clients request unused locks at ${groupInWords(nodes)}, and the split lasts until they have them.`,
     )
-    this.#cluster.probe(nodes)
+    probeMajority(this.#cluster, nodes)
   }
 
   #silence(): void {
@@ -100,7 +111,7 @@ export class StepRunner {
     this.#tell(
       () => `The clients stay silent for longer than the TTL. The locks are read at ${nodes[0]} before and after that.`,
     )
-    this.#cluster.awaitExpiry(nodes)
+    awaitExpiry(this.#cluster, nodes)
   }
 
   #partition(step: PartitionStep): void {
@@ -109,24 +120,27 @@ export class StepRunner {
     const leader = cluster.select('leader')
     const layout = layoutOf(step, nodes, leader)
     cluster.network.partition(step.shape, layout)
-    const confinements = []
+    const confinedTo = new Map<readonly NodeId[], string[]>()
     for (const name of clientNames) {
       const client = cluster.client(name)
       const sideByRole = client.hasGrant ? 0 : 1
       const index = step.confined === 'holdersApart' ? sideByRole : step.confined[name]
       const side = index === undefined ? undefined : layout.sides[index % layout.sides.length]
       client.confine(side ?? nodes)
-      if (side !== undefined) confinements.push(`Client ${name} reaches only ${groupInWords(side)}.`)
+      if (side !== undefined) confinedTo.set(side, [...(confinedTo.get(side) ?? []), name])
     }
+    const confinements = Array.from(confinedTo, ([side, names]) => confinementInWords(names, side))
     const sentences = [layout.sentence, `${leader} was the leader.`, ...confinements]
     this.#tell(() => sentences.join(' '))
   }
 
-  #changeLinks(step: Exclude<NetworkStep, PartitionStep>): void {
+  #changeLinks(step: Exclude<NetworkStep, { kind: 'partition' | 'deliverHeld' }>): void {
     const cluster = this.#cluster
     const { network, recorder } = cluster
     if (step.kind === 'heal') {
-      if (!network.isWhole) this.#tell(() => 'The network heals.')
+      const reset = step.isReset ? ', but the connections that were cut are reset' : ''
+      if (!network.isWhole) this.#tell(() => `The network heals${reset}.`)
+      if (step.isReset) network.resetCutLinks()
       return cluster.heal()
     }
     if (step.kind === 'isolate') {
@@ -149,9 +163,16 @@ export class StepRunner {
     }
   }
 
+  #deliverHeld(): void {
+    const frames = this.#cluster.network.deliverHeld()
+    const directions = new Set(frames.map(({ sender, receiver }) => `from ${sender.node} to ${receiver.node}`))
+    if (directions.size > 0)
+      this.#tell(() => `The messages that cuts have held arrive ${listInWords([...directions])}.`)
+  }
+
   #changeMachines(step: MachineStep): void {
-    const { machines, recorder } = this.#cluster
-    const stopped = machines.filter(({ isUp }) => !isUp).map(({ id }) => id)
+    const { recorder } = this.#cluster
+    const { stopped } = this.#cluster.nodes
     if (step.kind === 'restart') {
       if (stopped.length > 0)
         this.#tell(() => `${listInWords(stopped)} ${stopped.length > 1 ? 'start' : 'starts'} again.`)
@@ -179,6 +200,12 @@ export class StepRunner {
     })
   }
 
+  #readEverywhere(lock: string): void {
+    const { recorder } = this.#cluster
+    for (const node of recorder.nodes) recorder.read(node, lock)
+    this.#tell(() => `A read of lock ${lock} is sent to every node.`)
+  }
+
   #acquire({ client: name, lock, at, waitMs, polls, holdMs }: AcquireStep): void {
     const client = this.#cluster.client(name)
     const node = this.#cluster.select(at, client.reachable)
@@ -191,14 +218,22 @@ export class StepRunner {
   }
 
   /** If the step does not apply to its own client, the next client to which it applies takes it. */
-  #actAsClient({ kind, client: preferred, lock, at }: ClientStep): void {
+  #actAsClient(
+    { client: preferred, at }: ClientStep | RepeatStep,
+    act: (client: Client, node: NodeId) => string | null,
+  ): void {
     const first = clientNames.indexOf(preferred)
     for (const name of [...clientNames.slice(first), ...clientNames.slice(0, first)]) {
       const client = this.#cluster.client(name)
-      const action = client.perform(kind, lock, this.#cluster.select(at, client.reachable))
+      const action = act(client, this.#cluster.select(at, client.reachable))
       if (action !== null) return this.#tell(() => `Client ${name} ${action}.`)
     }
   }
+}
+
+function confinementInWords(names: readonly string[], side: readonly NodeId[]): string {
+  const subject = names.length > 1 ? `Clients ${listInWords(names)} reach` : `Client ${listInWords(names)} reaches`
+  return `${subject} only ${groupInWords(side)}.`
 }
 
 function outcomeInWords(attempts: readonly Call[]): string {
