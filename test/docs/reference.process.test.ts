@@ -34,6 +34,7 @@ t.test('the HTTP API and metrics pages match running nodes', async (t) => {
     '[Common body fields](#common-body-fields): `locks[].token`.',
     '| `token` | integer, required |',
     'Like [Waiter](#waiter), except for the following fields.',
+    'As in [`POST /v1/locks/{lock}/acquire`](#post-v1lockslockacquire): `session`, `ttlMs`, `waitMs`',
     '423 `lock_held`',
     'HTTP/1.1 423 Locked',
   ])

@@ -1,8 +1,8 @@
 // Generates http-api.md from the OpenAPI document of a node and from recorded examples.
 import { anchorOf } from '../../support/docs/links.ts'
 import type { Example, Recording } from './http-examples.ts'
-import { CommonFields, fieldTable, Schemas } from './http-fields.ts'
-import type { Field, Schema } from './http-fields.ts'
+import { fieldTable, Schemas, SharedFields } from './http-fields.ts'
+import type { RouteFields, Schema } from './http-fields.ts'
 import { blocks, code, codeBlock, page, sentence, table } from './markdown.ts'
 
 interface OpenApiDocument {
@@ -40,8 +40,8 @@ interface Response {
   readonly headers?: Readonly<Record<string, { readonly description?: string }>>
 }
 
-/** The common fields of each part of an exchange. */
-type Common = Readonly<Record<'query' | 'body' | 'response', CommonFields>>
+/** The fields of each part of an exchange. */
+type Parts = Readonly<Record<'query' | 'body' | 'response', SharedFields>>
 
 /** Section titles by tag. Other tags follow, under their own names. */
 const titles: Readonly<Record<string, string>> = {
@@ -72,7 +72,10 @@ export function httpApiPage({ openApi, examples }: Recording): string {
   const sections = [...tags]
     .map((tag) => ({ title: titles[tag] ?? tag, routes: routes.filter((route) => route.tags.includes(tag)) }))
     .filter((section) => section.routes.length > 0)
-  const common = findCommonFields(routes, schemas)
+  const parts = partsOf(
+    sections.flatMap((section) => section.routes),
+    schemas,
+  )
   const examplesOf = (route: Route) => examples.filter((example) => routeOf(example, routes) === route)
   return page(
     'HTTP API reference',
@@ -81,16 +84,16 @@ export function httpApiPage({ openApi, examples }: Recording): string {
 [Writing a client](../guides/writing-a-client.md). Each node serves this reference as an OpenAPI document at \`/openapi.json\`,
 and as an interactive page at \`/docs\`.`,
     '## Routes',
-    sections.map(({ title, routes }) => `- **${title}:** ${routes.map(headingOf).map(linkTo).join(', ')}`).join('\n'),
+    sections.map(({ title, routes }) => `- **${title}:** ${routes.map(linkTo).join(', ')}`).join('\n'),
     conventions,
     formatHeaders(routes),
     '## Common fields',
     'These fields mean the same in many routes. Each route lists those that it has, after a table of its own fields.',
-    Object.values(common).map((fields) => fields.formatSection()),
+    Object.values(parts).map((part) => part.formatCommon()),
     sections.map(({ title, routes }) =>
       blocks(
         `## ${title}`,
-        routes.map((route) => formatRoute(route, schemas, common, examplesOf(route))),
+        routes.map((route) => formatRoute(route, schemas, parts, examplesOf(route))),
       ),
     ),
     '## Objects',
@@ -132,22 +135,23 @@ function formatHeaders(routes: readonly Route[]): string {
   )
 }
 
-function findCommonFields(routes: readonly Route[], schemas: Schemas): Common {
+function partsOf(routes: readonly Route[], schemas: Schemas): Parts {
   const queries = routes.map((route) => queryOf(route, schemas))
   const bodies = routes.map((route) => bodyOf(route, schemas))
-  const responses = routes
-    .flatMap(successesOf)
-    .map(([, response]) => schemaOf(response))
-    .filter((schema) => schemas.linkTo(schema) === undefined)
-    .map((schema) => schemas.splitByBase(schema, 'response').own)
+  const responses = routes.flatMap((route) =>
+    successesOf(route)
+      .map(([, response]) => schemaOf(response))
+      .filter((schema) => schemas.linkTo(schema) === undefined)
+      .map((schema) => ({ link: linkTo(route), fields: schemas.splitByBase(schema, 'response').own })),
+  )
   return {
-    query: new CommonFields('query parameter', queries),
-    body: new CommonFields('body field', bodies),
-    response: new CommonFields('response field', responses),
+    query: new SharedFields('query parameter', queries),
+    body: new SharedFields('body field', bodies),
+    response: new SharedFields('response field', responses),
   }
 }
 
-function formatRoute(route: Route, schemas: Schemas, common: Common, examples: readonly Example[]): string {
+function formatRoute(route: Route, schemas: Schemas, parts: Parts, examples: readonly Example[]): string {
   if (examples.length === 0) throw new Error(`${headingOf(route)} has no example: add one to http-examples.ts`)
   const permission = route['x-right'] === undefined ? 'Needs no permission.' : `Permission: ${code(route['x-right'])}.`
   const errors = Object.entries(route.responses).flatMap(([status, { description = '' }]) =>
@@ -158,9 +162,11 @@ function formatRoute(route: Route, schemas: Schemas, common: Common, examples: r
   return blocks(
     `### ${headingOf(route)}`,
     `${sentence(route.summary)} ${permission}`,
-    common.query.formatRoute(queryOf(route, schemas)),
-    common.body.formatRoute(bodyOf(route, schemas)),
-    successesOf(route).map(([status, response]) => formatResponse(status, response, schemas, common.response)),
+    parts.query.formatRoute(queryOf(route, schemas)),
+    parts.body.formatRoute(bodyOf(route, schemas)),
+    successesOf(route).map(
+      ([status, response]) => `**Response ${status}:** ${formatResponse(route, response, schemas, parts)}`,
+    ),
     errors.length === 0 ? '' : `**Errors:** ${errors.join(', ')}.`,
     examples.map(({ caption, request, response }) =>
       blocks(
@@ -172,25 +178,26 @@ function formatRoute(route: Route, schemas: Schemas, common: Common, examples: r
   )
 }
 
-function formatResponse(status: string, response: Response, schemas: Schemas, common: CommonFields): string {
-  const heading = `**Response ${status}:** ${sentence(response.description)}`
+function formatResponse(route: Route, response: Response, schemas: Schemas, parts: Parts): string {
+  const description = sentence(response.description)
   const link = schemas.linkTo(schemaOf(response))
-  if (link !== undefined) return `${heading} See ${link}.`
+  if (link !== undefined) return `${description} See ${link}.`
   const { base, own } = schemas.splitByBase(schemaOf(response), 'response')
   const inheritance = base === undefined ? '' : ` It is like ${base}, except for the following fields.`
-  return blocks(heading + inheritance, common.formatRoute(own))
+  return blocks(description + inheritance, parts.response.formatRoute({ link: linkTo(route), fields: own }))
 }
 
-function queryOf({ parameters = [] }: Route, schemas: Schemas): readonly Field[] {
-  return parameters
+function queryOf(route: Route, schemas: Schemas): RouteFields {
+  const fields = (route.parameters ?? [])
     .filter((parameter) => parameter.in === 'query')
     .map(({ name, required, description = '', schema }) =>
       schemas.field(name, { ...schema, description }, required === true ? ', required' : ''),
     )
+  return { link: linkTo(route), fields }
 }
 
-function bodyOf({ requestBody }: Route, schemas: Schemas): readonly Field[] {
-  return schemas.fieldsOf(schemaOf(requestBody ?? {}), 'request')
+function bodyOf(route: Route, schemas: Schemas): RouteFields {
+  return { link: linkTo(route), fields: schemas.fieldsOf(schemaOf(route.requestBody ?? {}), 'request') }
 }
 
 function successesOf({ responses }: Route): readonly (readonly [status: string, response: Response])[] {
@@ -214,6 +221,7 @@ function headingOf({ method, path }: Route): string {
   return `${method} ${path}`
 }
 
-function linkTo(heading: string): string {
+function linkTo(route: Route): string {
+  const heading = headingOf(route)
   return `[${code(heading)}](#${anchorOf(heading)})`
 }

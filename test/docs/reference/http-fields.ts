@@ -33,6 +33,9 @@ const inheritedFieldsMin = 5
 /** A field that this many tables have is described among the common fields. */
 const commonFieldUsesMin = 3
 
+/** A route that repeats at least this many descriptions of an earlier route refers to that route for them. */
+const repeatedFieldsMin = 2
+
 /** Reads schemas. An object that several places use gets its own section, and any other is shown where it is used. */
 export class Schemas {
   readonly shared: readonly string[]
@@ -108,36 +111,73 @@ export class Schemas {
   }
 }
 
-/** The fields that many routes have in one part of the exchange. A name has at most one common meaning. */
-export class CommonFields {
-  readonly #noun: string
-  readonly #fields: readonly Field[]
-  readonly #keys: ReadonlySet<string>
+/** The fields of one part of a route's exchange, such as its body. */
+export interface RouteFields {
+  /** A link to the route. */
+  readonly link: string
+  readonly fields: readonly Field[]
+}
 
-  /** `noun` names one of the fields, such as `query parameter`. */
-  constructor(noun: string, tables: readonly (readonly Field[])[]) {
+/**
+ * Formats the same part of all routes. A field that many routes have is described among the common fields, where a name
+ * has at most one meaning. Fields that a route shares with only a few others are described at the first of them.
+ */
+export class SharedFields {
+  readonly #noun: string
+  readonly #routes: readonly RouteFields[]
+  readonly #common: readonly Field[]
+
+  /** `noun` names one of the fields, such as `query parameter`. `routes` are in the order of the page. */
+  constructor(noun: string, routes: readonly RouteFields[]) {
     this.#noun = noun
-    const candidates = frequentFields(tables.flat())
-    const nested = new Set(candidates.flatMap(({ children }) => children).map(keyOf))
-    this.#fields = candidates.filter((field) => !nested.has(keyOf(field)))
-    this.#keys = new Set(this.#fields.map(keyOf))
+    this.#routes = routes
+    const candidates = frequentFields(routes.flatMap(({ fields }) => fields))
+    const isNested = isAmong(candidates.flatMap(({ children }) => children))
+    this.#common = candidates.filter((field) => !isNested(field))
   }
 
-  formatSection(): string {
-    const sorted = this.#fields.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  formatCommon(): string {
+    const sorted = this.#common.toSorted((a, b) => (a.name < b.name ? -1 : 1))
     return blocks(`### ${this.#title}`, fieldTable(this.#noun, sorted))
   }
 
-  /** Formats a table of the route's own fields, followed by the names of the common ones. */
-  formatRoute(fields: readonly Field[]): string {
-    const isCommon = (field: Field): boolean => this.#keys.has(keyOf(field))
-    const rows = flatten(fields, isCommon)
-    const names = rows.filter(({ field }) => isCommon(field)).map(({ path }) => code(path))
-    const own = rows.filter(({ field }) => !isCommon(field))
+  /** Formats a table of the route's own fields, followed by the names of the others. */
+  formatRoute(route: RouteFields): string {
+    const isCommon = isAmong(this.#common)
+    const source = this.#findSource(route)
+    const isRepeated = isAmong(source?.fields ?? [])
+    const isShared = (field: Field): boolean => isCommon(field) || isRepeated(field)
+    const rows = flatten(route.fields, isShared)
+    const formatNames = (label: string, isListed: (field: Field) => boolean): string => {
+      const names = rows.filter(({ field }) => isListed(field)).map(({ path }) => code(path))
+      return names.length === 0 ? '' : `${label}: ${names.join(', ')}.`
+    }
+    const own = rows.filter(({ field }) => !isShared(field))
     return blocks(
       rowTable(this.#noun, own),
-      names.length === 0 ? '' : `[${this.#title}](#${anchorOf(this.#title)}): ${names.join(', ')}.`,
+      source === undefined ? '' : formatNames(`As in ${source.link}`, isRepeated),
+      formatNames(`[${this.#title}](#${anchorOf(this.#title)})`, isCommon),
     )
+  }
+
+  /** Finds the earlier route that has most of the route's uncommon fields, and returns those fields. */
+  #findSource(route: RouteFields): RouteFields | undefined {
+    const earlier = this.#routes.slice(
+      0,
+      this.#routes.findIndex(({ link }) => link === route.link),
+    )
+    const isRepeated = isAmong(this.#uncommonFieldsOf(route))
+    return earlier
+      .map((other) => ({ link: other.link, fields: this.#uncommonFieldsOf(other).filter(isRepeated) }))
+      .filter(({ fields }) => countDescriptions(fields) >= repeatedFieldsMin)
+      .toSorted((a, b) => b.fields.length - a.fields.length)[0]
+  }
+
+  #uncommonFieldsOf({ fields }: RouteFields): readonly Field[] {
+    const isCommon = isAmong(this.#common)
+    return flatten(fields, isCommon)
+      .map(({ field }) => field)
+      .filter((field) => !isCommon(field))
   }
 
   get #title(): string {
@@ -179,6 +219,15 @@ function frequentFields(fields: readonly Field[]): readonly Field[] {
   const usesOf = (field: Field): number => uses.get(keyOf(field)) ?? 0
   const frequent = all.filter((field) => usesOf(field) >= commonFieldUsesMin).toSorted((a, b) => usesOf(a) - usesOf(b))
   return [...new Map(frequent.map((field) => [field.name, field])).values()]
+}
+
+function countDescriptions(fields: readonly Field[]): number {
+  return new Set(fields.map(({ description }) => description).filter(Boolean)).size
+}
+
+function isAmong(fields: readonly Field[]): (field: Field) => boolean {
+  const keys = new Set(fields.map(keyOf))
+  return (field) => keys.has(keyOf(field))
 }
 
 function keyOf(field: Field): string {

@@ -23,21 +23,19 @@ export function nodeApiPage(declarations: Declarations): string {
   const sections = libraries.map((library) => {
     const sorted = declarations
       .of(library)
-      .toSorted(
-        (a, b) =>
-          Number(b.isExported) - Number(a.isExported) ||
-          kindOrder.indexOf(a.kind) - kindOrder.indexOf(b.kind) ||
-          (a.name < b.name ? -1 : 1),
-      )
+      .toSorted((a, b) => kindOrder.indexOf(a.kind) - kindOrder.indexOf(b.kind) || (a.name < b.name ? -1 : 1))
     const index = kindOrder.flatMap((kind) => {
       const names = sorted.filter((one) => one.isExported && one.kind === kind).map(({ name }) => linkTo(name, anchors))
       return names.length === 0 ? [] : `- **${kind}${kind === 'Class' ? 'es' : 's'}:** ${names.join(', ')}`
     })
+    const unexported = sorted.filter(({ isExported }) => !isExported)
     return blocks(
       `## holdfast/${library}`,
       introductions[library],
       index.join('\n'),
-      sorted.map((one) => formatDeclaration(one, all, anchors)),
+      sorted.filter(({ isExported }) => isExported).map((one) => formatDeclaration(one, all, anchors)),
+      unexported.length === 0 ? '' : `## Types that holdfast/${library} uses but does not export`,
+      unexported.map((one) => formatDeclaration(one, all, anchors)),
     )
   })
   return page(
@@ -50,7 +48,7 @@ milliseconds. A method that takes both work and options accepts them in either o
 }
 
 function formatDeclaration(declaration: Declaration, all: readonly Declaration[], anchors: Anchors): string {
-  const { name, isExported, signatures, members } = declaration
+  const { name, signatures, members } = declaration
   const methods = members.filter(({ isMethod }) => isMethod)
   const sources = sourcesOf(declaration, all)
   const sourceList = [...sources].map(([from, names]) => `- From ${linkTo(from, anchors)}: ${names}`)
@@ -60,7 +58,7 @@ function formatDeclaration(declaration: Declaration, all: readonly Declaration[]
   return blocks(
     `### ${headingOf(declaration)}`,
     formatSignatures(telling, [name, ...sources.keys()], anchors),
-    isExported ? '' : 'This type is not exported.',
+
     table(
       ['Property', 'Type', 'Description'],
       members.filter(({ isMethod }) => !isMethod).map((member) => propertyRow(member, anchors)),
