@@ -1,4 +1,4 @@
-// The scenarios from docs/internals/histories.md that need several steps and nodes. A scenario that concerns a single function is
+// The scenarios from test/HISTORIES.md that need several steps and nodes. A scenario that concerns a single function is
 // with that function's tests: search for its number.
 import t from 'tap'
 import { Table, openSession } from './table.ts'

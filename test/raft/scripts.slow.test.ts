@@ -9,7 +9,7 @@ const directory = join(root, 'test/raft/scripts')
 
 for (const name of readdirSync(directory).sort()) {
   const text = readFileSync(join(directory, name), 'utf8')
-  // A script that reproduces a history from docs/internals/histories.md names its H number in the opening comment.
+  // A script that reproduces a history from test/HISTORIES.md names its H number in the opening comment.
   const histories = text.slice(0, text.indexOf('\n\n')).match(/\bH\d+\b/g) ?? []
   t.test([...new Set(histories), name.replace('.txt', '').replaceAll('-', ' ')].join(' '), async (t) => {
     const shown = runScript(text)

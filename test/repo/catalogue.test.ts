@@ -1,5 +1,5 @@
 // Compares the catalog of shipped bugs and checks (CATALOGUE.md) and the histories that break weaker designs
-// (docs/internals/histories.md) with the existing tests: every number has a row, and every row has a test or a reason.
+// (test/HISTORIES.md) with the existing tests: every number has a row, and every row has a test or a reason.
 import t from 'tap'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { faultKinds } from '../sim/scenario/fault-kinds.ts'
 
 const folder = join(root, 'test')
 const read = (file: string): string => readFileSync(join(folder, file), 'utf8')
-const catalogue = `${read('CATALOGUE.md')}\n${read('../docs/internals/histories.md')}`
+const catalogue = `${read('CATALOGUE.md')}\n${read('HISTORIES.md')}`
 
 /** `- **B57** what went wrong`, and a line below it for each reason why it has no test. */
 const rows = [...catalogue.matchAll(/^- \*\*`?(.+?)`?\*\*.*\n(?: {2}.*\n)*/gm)].map(([text, name = '']) => ({

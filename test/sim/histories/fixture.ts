@@ -1,5 +1,5 @@
 // The fixture of most scripted histories: a bootstrapped three-node cluster whose nodes are named as in
-// docs/internals/histories.md, and helpers that replace its disks.
+// test/HISTORIES.md, and helpers that replace its disks.
 import { assert } from '../../../src/base/assert.ts'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { DiskId } from '../../../src/base/ids.ts'
