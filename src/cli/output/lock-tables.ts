@@ -184,6 +184,8 @@ function waiterLines(now: LockStatus): readonly string[] {
 
 /** Renders one cycle of owners that wait for each other. */
 export function deadlockLines({ waits }: Deadlock, format: { cellMax: number }): readonly string[] {
+  const areNamesUnique = new Set(waits.map(({ waiter }) => ownerText(waiter))).size === waits.length
+  const partyText = areNamesUnique ? ownerText : ownerWithSession
   const rows = waits.map(({ waiter, lock, holder, behind, waitedMs }) => [
     partyText(waiter),
     behind === undefined ? lock : `${lock} (behind ${partyText(behind)})`,
@@ -197,8 +199,8 @@ export function deadlockLines({ waits }: Deadlock, format: { cellMax: number }):
   ]
 }
 
-/** Sessions can share a name. The ID comes first, because a long cell is cut off at its end. */
-function partyText(party: Party): string {
+/** The session ID comes first, because a long cell is cut off at its end. */
+function ownerWithSession(party: Party): string {
   return party.owner === null || party.session === null ? ownerText(party) : `${party.session} ${ownerText(party)}`
 }
 
