@@ -137,15 +137,15 @@ async function assemble(lifecycle: Lifecycle): Promise<NodeParts> {
   const parts = { host, wire, store, state, resetState, bootstrapStore, volume, memory, certificates, configSources }
   const node = new HoldfastNode(nodeSetup(config, restored), { readsIdentities: accessFile !== null, ...parts })
   if (restored !== null) releaseRunsAfterBootstrap(restored, node)
-  const { replicatesIdentities, failsClosed, requiresKeyTtl } = config
+  const { replicatesIdentities, failsClosed } = config
   const maxima = { clientsMax, unsentBytesMax: unsentBytesMaxFor(tableBytes(config)) }
-  const settings = { replicatesIdentities, failsClosed, requiresKeyTtl, cron: new CronThread({ log }), ...maxima }
+  const settings = { replicatesIdentities, failsClosed, cron: new CronThread({ log }), ...maxima }
   const service: Service = new Service(node, { ...settings, log, access: accessFile?.access, audit, loop: processLoop })
   service.metrics.addProcess()
   service.metrics.addTlsPorts(tlsPorts)
   service.limits.startLogging()
   const server = await serveHttp(service, config, addresses, httpTls)
-  const redis = await serveRedis(service, addresses, httpTls)
+  const redis = await serveRedis(service, config, addresses, httpTls)
   if (config.noBootstrap && node.bootstrapRecord === null) log.warn(whyNotReady(node))
   limitHeapGrowth()
   node.start(() => {
@@ -197,12 +197,13 @@ async function serveHttp(
 /** The transport and Lua are loaded only here, so that a node without these ports does not pay for them. */
 async function serveRedis(
   service: Service,
+  { requiresKeyTtl }: Config,
   { redis, sentinel }: ListenAddresses,
   tls: TlsPort | null,
 ): Promise<RedisServer | null> {
   if (redis === null) return null
   const { RedisServer } = await import('./redis/server.ts')
-  const server = new RedisServer(service, tls)
+  const server = new RedisServer(service, { tls, requiresKeyTtl })
   await server.serveLocks(redis)
   if (sentinel !== null) await server.serveSentinel(sentinel)
   const addresses = { redis: formatAddress(redis), sentinel: sentinel && formatAddress(sentinel) }
@@ -306,6 +307,7 @@ function nodeSetup(config: Config, restored: Restorable | null): NodeOptions {
     join: config.join.map(formatAddress),
     noBootstrap: config.noBootstrap,
     httpUrl,
+    servesRedis: config.redis !== null,
     redisAddresses: {
       redis: config.redis?.redis.advertised ?? null,
       sentinel: config.redis?.sentinel?.advertised ?? null,

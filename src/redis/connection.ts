@@ -9,7 +9,7 @@
 import type { Duplex } from 'node:stream'
 import type { Timer } from '../node/host/host.ts'
 import type { TimeSlice } from '../service/core/time-slice.ts'
-import type { CommandWindow } from '../service/redis-key-transaction.ts'
+import type { CommandWindow } from '../service/redis/key-transaction.ts'
 import { InputQueue } from './input-queue.ts'
 import type { ReceivedCommand } from './input-queue.ts'
 import type { PortWatch } from './port-watch.ts'

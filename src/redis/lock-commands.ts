@@ -2,8 +2,9 @@
 // each become one transaction of the service, which takes effect completely or not at all.
 import { isUtf8 } from 'node:buffer'
 import { ProblemError } from '../service/core/rejections.ts'
-import { keyLimits, tooLate } from '../service/redis-key-transaction.ts'
-import type { CommandWindow, Keys, TransactionResult, WatchedKey } from '../service/redis-key-transaction.ts'
+import type { KeyService } from '../service/redis/key-service.ts'
+import { keyLimits, tooLate } from '../service/redis/key-transaction.ts'
+import type { CommandWindow, Keys, TransactionResult, WatchedKey } from '../service/redis/key-transaction.ts'
 import type { Service } from '../service/service.ts'
 import { commands, find, integer, unknownCommand, unknownSubcommand, wrongArity } from './commands/command.ts'
 import type { Command } from './commands/command.ts'
@@ -23,6 +24,7 @@ import type { PortCommands, RedisSession } from './session.ts'
 
 export interface LockCommandsDeps {
   readonly service: Service
+  readonly keyService: KeyService
   readonly sandbox: Sandbox
   readonly scripts: ScriptCache
   readonly watch: PortWatch
@@ -176,7 +178,7 @@ export class LockCommands implements PortCommands {
     const options = { owner, watched, window, deletesByName: statement.deletesByName }
     const body = (keys: Keys): Reply => statement.run(inDatabase(keys, database), new Budget())
     this.#call(
-      (settled) => this.#deps.service.transact(caller, options, body, settled),
+      (settled) => this.#deps.keyService.transact(caller, options, body, settled),
       window,
       done,
       (reply: Reply) => reply,
@@ -266,7 +268,7 @@ export class LockCommands implements PortCommands {
     if (this.#watched.length + names.length > keyLimits.keysMax)
       throw new ErrorReply(`ERR a client can watch at most ${keyLimits.keysMax} keys`)
     this.#call(
-      (settled) => this.#deps.service.watchKeys(this.#session.caller, names, settled, window),
+      (settled) => this.#deps.keyService.watchKeys(this.#session.caller, names, settled, window),
       window,
       done,
       (watched: readonly WatchedKey[]) => {

@@ -111,7 +111,7 @@ export class PortWatch {
 
   #checkPeriod(): void {
     const now = this.clock.now()
-    const cutoffs = this.#node.replica?.cutoffs.count ?? 0
+    const cutoffs = this.#node.replica?.redis?.cutoffs.count ?? 0
     const hasStalled = now - this.#ranAt >= redisLimits.stallMs
     this.#ranAt = now
     if (hasStalled) this.#resumedAt = now

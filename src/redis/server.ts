@@ -8,7 +8,9 @@ import { assert } from '../base/assert.ts'
 import type { Address } from '../base/address.ts'
 import type { Timer } from '../node/host/host.ts'
 import type { Caller } from '../service/auth/authorizer.ts'
-import { keyAuth, loginDenial } from '../service/auth/redis-key-permissions.ts'
+import { keyAuth, loginDenial } from '../service/redis/key-permissions.ts'
+import { KeyService } from '../service/redis/key-service.ts'
+import type { KeyServiceOptions } from '../service/redis/key-service.ts'
 import type { Service } from '../service/service.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
 import { processClock } from './clock.ts'
@@ -39,8 +41,16 @@ interface Port {
   readonly servesLocks: boolean
 }
 
+export interface RedisServerOptions extends KeyServiceOptions {
+  /** Default: clients connect without TLS. */
+  readonly tls?: TlsPort | null
+  /** Default: the clock and the timers of the process. */
+  readonly clock?: Clock
+}
+
 export class RedisServer {
   readonly #service: Service
+  readonly #keyService: KeyService
   readonly #tls: TlsPort | null
   readonly #clock: Clock
   readonly #watch: PortWatch
@@ -57,8 +67,10 @@ export class RedisServer {
   #lastId = 0
   #droppedCommands = 0
 
-  constructor(service: Service, tls: TlsPort | null, clock = processClock) {
+  constructor(service: Service, options: RedisServerOptions) {
+    const { tls = null, clock = processClock } = options
     this.#service = service
+    this.#keyService = new KeyService(service, options)
     this.#tls = tls
     this.#clock = clock
     this.#watch = new PortWatch(clock, service.node, () => this.#drainOutdated())
@@ -141,7 +153,8 @@ export class RedisServer {
       this.#droppedCommands++
       service.log.warn('dropped a Redis command that a stall or an election had delayed')
     }
-    const deps = { service, sandbox, scripts: new ScriptCache(sandbox), watch: this.#watch, dropped }
+    const keyService = this.#keyService
+    const deps = { service, keyService, sandbox, scripts: new ScriptCache(sandbox), watch: this.#watch, dropped }
     return { createCommands: (session) => new LockCommands(session, deps), servesLocks: true }
   }
 

@@ -6,7 +6,7 @@
 // - A command may always release or extend a key that was last written before the command arrived.
 // - Any other write needs an open window, which means that the client is still waiting. The window ends when the client
 //   closes its connection. A close can be lost, so it also ends after `writeMs`, and with the period of service.
-import type { CommandWindow, KeyWrite } from '../service/redis-key-transaction.ts'
+import type { CommandWindow, KeyWrite } from '../service/redis/key-transaction.ts'
 import type { Mark, Period, PortWatch } from './port-watch.ts'
 import { redisLimits } from './protocol/limits.ts'
 

@@ -1,12 +1,11 @@
 // The entry point for calls, whichever transport delivered them. `run` validates the input, authorizes the caller, checks
-// the cluster version, and submits the command or reads the view. `transact` does the same for Redis keys, which are
-// known only while a script runs. Both admit their commands through admission.ts, and audit and count on the way.
-// A transport only parses input, calls `authorizer.identify` and one of these, and serializes the result.
+// the cluster version, and submits the command or reads the view. It audits and counts on the way. A transport only parses
+// input, calls `authorizer.identify` and `run`, and serializes the result. Calls on Redis keys enter through
+// redis/key-service.ts instead.
 import { Readable } from 'node:stream'
 import type { RandomBytes } from '../access/access-keys.ts'
 import type { Access } from '../access/access.ts'
 import type { ProblemDetails } from '../api/problem.ts'
-import { assert } from '../base/assert.ts'
 import type { ServedNode } from '../node/node-interface.ts'
 import type { Log } from '../telemetry/log.ts'
 import type { Meter } from '../telemetry/metrics.ts'
@@ -32,16 +31,6 @@ import { timelessLoop, TimeSlice } from './core/time-slice.ts'
 import type { EventLoop } from './core/time-slice.ts'
 import { UnsentBytes } from './core/unsent-bytes.ts'
 import { validate } from './core/validation.ts'
-import { KeyQueues } from './redis-key-queues.ts'
-import { KeyTransaction } from './redis-key-transaction.ts'
-import type {
-  CommandWindow,
-  KeyContext,
-  Keys,
-  TransactionOptions,
-  TransactionResult,
-  WatchResult,
-} from './redis-key-transaction.ts'
 import { LimitMonitor } from './limits/limit-monitor.ts'
 import type { LimitSources } from './limits/limit-table.ts'
 import * as operations from './operations/index.ts'
@@ -88,8 +77,6 @@ export interface ServiceOptions {
   readonly wallClock?: () => number
   /** The source of new access keys. Default: the secure generator of the operating system. */
   readonly randomBytes?: RandomBytes
-  /** Rejects transactions that would leave a key without a TTL. Default: false. */
-  readonly requiresKeyTtl?: boolean
 }
 
 export class Service implements Backend {
@@ -113,13 +100,12 @@ export class Service implements Backend {
   readonly planningSessions = new Set<string>()
   readonly wallClock: () => number
   readonly randomBytes: RandomBytes | undefined
-  readonly #keys: KeyContext
   /** Null where calls take no time, and so cannot be late. */
   readonly #operatorGate: OperatorGate | null
   #isClosed = false
 
   constructor(node: ServedNode, options: ServiceOptions) {
-    const { log, access, audit = () => {}, clientsMax, after, wallClock = Date.now, requiresKeyTtl = false } = options
+    const { log, access, audit = () => {}, clientsMax, after, wallClock = Date.now } = options
     this.node = node
     this.log = log
     this.wallClock = wallClock
@@ -154,13 +140,8 @@ export class Service implements Backend {
       'Earliest expiry of an access key that is not revoked, as a Unix timestamp, which may be in the past; +Inf if there is none.',
       () => (access?.earliestKeyExpiry ?? Infinity) / 1000,
     )
-    this.#keys = {
-      backend: this,
-      meter: this.metrics.meter('key_transaction'),
-      queues: new KeyQueues(),
-      requiresTtl: requiresKeyTtl,
-    }
     // Creating the meters now exports their series before the first call.
+    this.metrics.meter('key_transaction')
     for (const { metric } of Object.values(operations)) if (metric !== undefined) this.metrics.meter(metric)
     if (access !== undefined) this.#followIdentities(options, new IssuerOutages(node, access.jwts))
   }
@@ -205,42 +186,6 @@ export class Service implements Backend {
       if (error instanceof ProblemError) this.reject(responder, error.problem)
       else responder.fail(error)
     }
-  }
-
-  /**
-   * Runs `body` as one linearizable transaction on Redis keys. It may run several times, so it must have no other
-   * effects. `done` is called once, possibly before this method returns. The returned function cancels the call: `done`
-   * is not called, and nothing more is submitted. Never throws.
-   */
-  transact<T>(
-    caller: Caller,
-    { owner, watched, deletesByName, window }: TransactionOptions,
-    body: (keys: Keys) => T,
-    done: (result: TransactionResult<T>) => void,
-  ): () => void {
-    return new KeyTransaction(this.#keys, { caller, owner, watched, deletesByName, window, body, done }).begin()
-  }
-
-  /** Reads the current state of these keys, for the `watched` option of `transact`. Cancels like `transact`. */
-  watchKeys(
-    caller: Caller,
-    names: readonly string[],
-    done: (result: WatchResult) => void,
-    window?: CommandWindow,
-  ): () => void {
-    return new KeyTransaction(this.#keys, {
-      caller,
-      owner: null,
-      window,
-      body: (draft) => {
-        for (const name of names) draft.get(name)
-        return draft.steps()
-      },
-      done: (result) => {
-        assert(result.kind === 'done' || result.kind === 'failed', 'a read without watched keys has a known outcome')
-        done(result)
-      },
-    }).begin()
   }
 
   /** Rejects a call that was not started, and counts it. Transports use this for input that they cannot parse. */

@@ -24,7 +24,9 @@ export interface MembersOptions {
   readonly keyring?: Keyring | undefined
   readonly tls?: TestCertificate | undefined
   readonly isRealTime?: boolean
-  readonly depsOf?: (id: NodeId) => Pick<MemberDeps, 'access' | 'delayWrite' | 'restored' | 'maxVersion'>
+  readonly depsOf?: (
+    id: NodeId,
+  ) => Pick<MemberDeps, 'access' | 'delayWrite' | 'restored' | 'maxVersion' | 'servesRedis'>
   isCut(a: NodeId, b: NodeId): boolean
 }
 

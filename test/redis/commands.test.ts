@@ -11,6 +11,7 @@ import { Service } from '../../src/service/service.ts'
 import { createLog } from '../../src/telemetry/log.ts'
 import { Keyring } from '../../src/testing/keyring.ts'
 import { redisLimits } from '../../src/redis/protocol/limits.ts'
+import { keyServiceOf } from '../support/key-service.ts'
 import { startRedis } from './in-process.ts'
 import { frame } from './resp.ts'
 
@@ -283,7 +284,12 @@ t.test('DEL spares a key that another client created while it was in progress', 
   const other = new Service(node, { log: createLog('n2', 'silent') })
   t.teardown(() => other.close())
   const replaceKey = (done: () => void) =>
-    other.transact(anonymous, { owner: null }, (keys) => keys.delete('k') && keys.set('k', 'theirs', 60_000), done)
+    keyServiceOf(other).transact(
+      anonymous,
+      { owner: null },
+      (keys) => keys.delete('k') && keys.set('k', 'theirs', 60_000),
+      done,
+    )
   const client = await open()
   await client.send('SETNX', 'k', 'mine')
   // The first run may have seen a stale table, so the second one determines which key is meant.

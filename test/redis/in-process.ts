@@ -5,6 +5,7 @@ import type { Socket } from 'node:net'
 import type { Test } from 'tap'
 import { processClock } from '../../src/redis/clock.ts'
 import { RedisServer } from '../../src/redis/server.ts'
+import type { KeyServiceOptions } from '../../src/service/redis/key-service.ts'
 import { Service } from '../../src/service/service.ts'
 import type { ServiceOptions } from '../../src/service/service.ts'
 import { createLog } from '../../src/telemetry/log.ts'
@@ -14,11 +15,11 @@ import type { Word } from './resp.ts'
 
 const host = '127.0.0.1'
 
-export async function startRedis(t: Test, options: Partial<ServiceOptions> = {}) {
+export async function startRedis(t: Test, options: Partial<ServiceOptions> & KeyServiceOptions = {}) {
   const member = await startOneMember()
   const service = new Service(member.node, { log: createLog('n1', 'silent'), ...options })
   // The clock stands still, or a stall of the test's process would close its connections.
-  const server = new RedisServer(service, null, { ...processClock, now: () => 0 })
+  const server = new RedisServer(service, { ...options, clock: { ...processClock, now: () => 0 } })
   const port = await server.serveLocks({ host, port: 0 })
   const sentinelPort = await server.serveSentinel({ host, port: 0 })
   t.teardown(async () => {

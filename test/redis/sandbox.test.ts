@@ -1,6 +1,6 @@
 // The limits and the isolation of the Lua sandbox. differential.process.test.ts compares ordinary scripts with a real Redis.
 import t from 'tap'
-import { keyLimits } from '../../src/service/redis-key-draft.ts'
+import { keyLimits } from '../../src/service/redis/key-draft.ts'
 import { redisLimits } from '../../src/redis/protocol/limits.ts'
 import { ErrorReply } from '../../src/redis/protocol/reply.ts'
 import type { Reply } from '../../src/redis/protocol/reply.ts'

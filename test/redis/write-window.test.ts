@@ -69,7 +69,7 @@ t.test('H82 input that waited in a paused socket does not count as new', async (
 })
 
 t.test('H86 the reply to a late write waits until a new connection could release its key', async (t) => {
-  const replica = { appliedIndex: 1, cutoffs: { count: 0 } }
+  const replica = { appliedIndex: 1, redis: { cutoffs: { count: 0 } } }
   const { state, endPoll, accept } = start(replica as unknown as ServedReplica)
   const command = (window: WriteWindow) => window.startCommand(window.received(true))
   const late = command(accept())

@@ -1,8 +1,9 @@
 // Tests the roles of the operations, and the priority and identity with which their commands reach the node (L5).
 import t from 'tap'
 import type { Test } from 'tap'
+import { assert } from '../../src/base/assert.ts'
 import { identityOf } from '../../src/node/commands/submission.ts'
-import type { CommandWindow, Keys } from '../../src/service/redis-key-transaction.ts'
+import type { CommandWindow, Keys } from '../../src/service/redis/key-transaction.ts'
 import * as operations from '../../src/service/operations/index.ts'
 import { acquire, release, startKeyCluster, valueOf } from './redis-key-cluster.ts'
 
@@ -69,7 +70,8 @@ t.test('an extension that turns into a read still waits for the writes that its 
 
 t.test('L5 an extension does not wait for the reruns of other transactions', async (t) => {
   const { transact, replica } = await start(t)
-  t.capture(replica.reruns, 'add', () => {})
+  assert(replica.redis !== null, 'the node serves Redis keys')
+  t.capture(replica.redis.reruns, 'add', () => {})
   t.equal(await transact(extend, asAnn), true)
 })
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { callsOpenMax } from '../../src/node/calls/calls.ts'
-import type { Keys } from '../../src/service/redis-key-transaction.ts'
+import type { Keys } from '../../src/service/redis/key-transaction.ts'
 import { noCredential } from '../../src/access/access.ts'
 import { acquireLock, releaseLock } from '../../src/service/operations/locks.ts'
 import { acquire, release, startKeyCluster, valueOf } from './redis-key-cluster.ts'
@@ -183,7 +183,7 @@ t.test('an anonymous caller is denied before its transaction runs, and cannot wa
   await follower.transact(acquire('app/a', 'mine'), { as: 'ann' })
   t.match(await follower.transact(() => t.fail('the body ran')), { code: 'unauthenticated' })
   t.match(await follower.transact(release('app/a', 'mine')), { code: 'unauthenticated' })
-  const watched = new Promise((done) => follower.service.watchKeys(anonymous, ['app/a'], done))
+  const watched = new Promise((done) => follower.keyService.watchKeys(anonymous, ['app/a'], done))
   t.match(await until(watched), { kind: 'failed', error: { problem: { code: 'unauthenticated' } } })
   t.equal(await follower.transact(valueOf('app/a'), { as: 'ann' }), 'mine')
 })
@@ -203,7 +203,7 @@ t.test('a node without an access file rejects transactions once its cluster enfo
   t.match(await until(lagging.result), closed, 'a node that has not applied the enforcement yet')
   for (const body of [acquire('b', 'mine'), valueOf('a'), release('a', 'mine')])
     t.match(await follower.transact<unknown>(body), closed)
-  const watched = new Promise((done) => follower.service.watchKeys(anonymous, ['a'], done))
+  const watched = new Promise((done) => follower.keyService.watchKeys(anonymous, ['a'], done))
   t.match(await until(watched), { kind: 'failed', error: { problem: closed } })
   t.same([...leader.replica.table.locks.keys()], ['a'])
 })

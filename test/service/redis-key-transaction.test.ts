@@ -1,8 +1,8 @@
 // Key transactions on three nodes: what they cost, and the histories that break simpler designs.
 import t from 'tap'
 import { leaseForMs } from '../../src/lockfsm/rules/results.ts'
-import { keyLimits } from '../../src/service/redis-key-transaction.ts'
-import type { Keys } from '../../src/service/redis-key-transaction.ts'
+import { keyLimits } from '../../src/service/redis/key-transaction.ts'
+import type { Keys } from '../../src/service/redis/key-transaction.ts'
 import * as operations from '../../src/service/operations/index.ts'
 import { acquire, release, startKeyCluster, valueOf } from './redis-key-cluster.ts'
 

@@ -1,7 +1,7 @@
 // The commands that read and change keys. Each is parsed into an action, so that a syntax error is reported at once.
 // The service runs the action in a transaction, possibly several times.
 import { randomUUID } from 'node:crypto'
-import type { Keys } from '../../service/redis-key-transaction.ts'
+import type { Keys } from '../../service/redis/key-transaction.ts'
 import { manualPage } from '../protocol/limits.ts'
 import { ErrorReply, ok, quote, Status } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'

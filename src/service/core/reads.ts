@@ -9,10 +9,9 @@ import type { ProblemDetails } from '../../api/problem.ts'
 import type { ClusterVersion } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import { oldestServedVersion } from '../../lockfsm/state/version.ts'
-import type { BarrierRequest } from '../../node/calls/log-barrier.ts'
-import type { ActorIdentity } from '../../node/commands/submission.ts'
 import type { Pacer } from '../../node/host/pacer.ts'
 import type { ServedNode, ServedReplica } from '../../node/node-interface.ts'
+import type { BarrierRequest } from '../../node/redis/log-barrier.ts'
 import type { Meter } from '../../telemetry/metrics.ts'
 import type { ResultCode } from '../../telemetry/metrics.ts'
 import {
@@ -55,6 +54,9 @@ export interface Read {
 export type ReadResource = 'reads' | 'long_reads'
 type BarrierCallback = (problem: ProblemDetails | null) => void
 type QuotaCheck = (user: PoolUser, resource: ReadResource) => ProblemDetails | null
+type BarrierStart = (replica: ServedReplica, request: BarrierRequest) => void
+
+const readRound: BarrierStart = (replica, request) => replica.read(request)
 
 const openMax = 10_000
 /** With more long reads in the queue, the last ones would wait until after their clients time out. */
@@ -105,14 +107,24 @@ export class Reads {
     }
   }
 
-  /** Calls `passed` with null once the lock table has everything that was committed before now. */
-  awaitBarrier(user: PoolUser, passed: BarrierCallback): void {
-    this.#await(user, passed, (replica, request) => replica.read(request))
-  }
-
-  /** Like `awaitBarrier`, but also waits for the entries that are not committed yet (node/calls/log-barrier.ts). */
-  awaitLogBarrier(user: PoolUser & { readonly actorIdentity: ActorIdentity }, passed: BarrierCallback): void {
-    this.#await(user, passed, (replica, request) => replica.logBarrier.read(request, user.actorIdentity))
+  /**
+   * Calls `passed` with null once the lock table has everything that was committed before now. `start` can begin a
+   * stronger barrier instead.
+   */
+  awaitBarrier(user: PoolUser, passed: BarrierCallback, start = readRound): void {
+    const node = this.#node
+    if (node.replica === null) return passed(noLeader(node))
+    const rejection = this.admit(user)
+    if (rejection !== null) return passed(rejection)
+    const end = (problem: ProblemDetails | null): void => {
+      this.pools.reads.add(user.identity, -1)
+      passed(problem)
+    }
+    start(node.replica, {
+      ready: () => end(null),
+      noLeader: () => end(noLeader(node)),
+      rejected: (code) => end(code === 'no_leader' ? noLeader(node) : { code, detail: whyRejected(node, code) }),
+    })
   }
 
   get isPastBarrier(): boolean {
@@ -160,26 +172,6 @@ export class Reads {
     const problem = this.#checkQuota(user, 'reads') ?? (reads.total >= reads.max ? tooMany : null)
     if (problem === null) reads.add(user.identity, 1)
     return problem
-  }
-
-  #await(
-    user: PoolUser,
-    passed: BarrierCallback,
-    start: (replica: ServedReplica, request: BarrierRequest) => void,
-  ): void {
-    const node = this.#node
-    if (node.replica === null) return passed(noLeader(node))
-    const rejection = this.admit(user)
-    if (rejection !== null) return passed(rejection)
-    const end = (problem: ProblemDetails | null): void => {
-      this.pools.reads.add(user.identity, -1)
-      passed(problem)
-    }
-    start(node.replica, {
-      ready: () => end(null),
-      noLeader: () => end(noLeader(node)),
-      rejected: (code) => end(code === 'no_leader' ? noLeader(node) : { code, detail: whyRejected(node, code) }),
-    })
   }
 
   #restart(start: () => void): Result | 'restarted' {

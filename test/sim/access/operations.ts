@@ -1,6 +1,6 @@
 // For each operation of the API: how to draw a call, and which permission the manual demands for it. Nothing here reads the
 // `requires` of an operation. A new operation does not compile until it has an entry.
-import type { Keys } from '../../../src/service/redis-key-transaction.ts'
+import type { Keys } from '../../../src/service/redis/key-transaction.ts'
 import type { ApiRequest, OperationName } from '../machines/api.ts'
 import type { Level } from './policy.ts'
 import { groupNames, scopes } from './secrets.ts'

@@ -8,7 +8,7 @@ import type {
   TransactionOptions,
   TransactionResult,
   WatchedKey,
-} from '../../../src/service/redis-key-transaction.ts'
+} from '../../../src/service/redis/key-transaction.ts'
 import { isDecided, operations, tagOf } from '../machines/api.ts'
 import type { ApiRequest, ApiResponse, OperationName } from '../machines/api.ts'
 import type { Exchange, Frontend, KeyRequest, Received, TransactionReply } from '../machines/frontend.ts'
@@ -22,7 +22,7 @@ import type { RequestName } from '../checks/guarantees.ts'
 import type { LockChecks } from '../checks/lock-checks.ts'
 import type { ClientBehavior } from '../scenario/parameters.ts'
 import type { IntruderDeps } from './intruder.ts'
-import type { CommandWindow } from '../../../src/service/redis-key-transaction.ts'
+import type { CommandWindow } from '../../../src/service/redis/key-transaction.ts'
 
 /** State that all clients of a simulation share. */
 export interface SharedClientState {

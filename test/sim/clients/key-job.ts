@@ -4,7 +4,7 @@
 // the client has an identity, its keys have an owner and count toward its quotas.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName, Token } from '../../../src/base/ids.ts'
-import type { Keys, TransactionResult, WatchedKey } from '../../../src/service/redis-key-transaction.ts'
+import type { Keys, TransactionResult, WatchedKey } from '../../../src/service/redis/key-transaction.ts'
 import { exclusive } from '../../linearizability/lock-model.ts'
 import { sleep, start } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'

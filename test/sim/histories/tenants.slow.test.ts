@@ -2,7 +2,7 @@
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { Report } from '../../../src/node/host/host.ts'
-import type { Keys, TransactionResult } from '../../../src/service/redis-key-transaction.ts'
+import type { Keys, TransactionResult } from '../../../src/service/redis/key-transaction.ts'
 import { newestRelease, previousRelease } from '../machines/releases.ts'
 import { grantOf, outcomeOf, Script, someLock } from '../world/script.ts'
 import { countLogLines, eagerCompaction, fixture, work } from './fixture.ts'

@@ -243,6 +243,7 @@ export class SlowCluster {
       this.log.push({ node: id, at: this.time.now(), term, message })
     }
     const member = await (options.Member ?? Member).create({
+      servesRedis: true,
       // A shared server outlives the clock of its first cluster.
       ...(servers === undefined ? { loop: processor.loop } : { servers }),
       ...{ id, maxVersion, preferredLeaders, members: this.ids, raft: defaultRaftOptions },

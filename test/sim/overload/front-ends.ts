@@ -4,6 +4,7 @@ import { PassThrough } from 'node:stream'
 import { assert } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { buildServer } from '../../../src/http/server.ts'
+import type { Clock } from '../../../src/redis/clock.ts'
 import { Sandbox } from '../../../src/redis/scripts/sandbox.ts'
 import { RedisServer } from '../../../src/redis/server.ts'
 import { Service } from '../../../src/service/service.ts'
@@ -52,11 +53,12 @@ export class FrontEnds {
     precondition(node !== undefined, () => `${id} has a service`)
     const { service, time } = node
     const process = new MemberProcess({ id, time, chance: createSeededRandom(0) })
-    const server = new RedisServer(service, null, {
+    const clock: Clock = {
       now: () => time.now(),
       setTimer: (delayMs, fire) => process.setTimer(delayMs, fire),
       defer: (run) => void process.setTimer(1, run),
-    })
+    }
+    const server = new RedisServer(service, { clock })
     return { party: time, wires: new Set(), accept: server.acceptLocks(sandbox), isReachable: true }
   }
 

@@ -4,6 +4,7 @@ import { asLockName, asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { readKey } from '../../../src/lockfsm/views/keys.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
+import type { Clock } from '../../../src/redis/clock.ts'
 import { Sandbox } from '../../../src/redis/scripts/sandbox.ts'
 import { RedisServer } from '../../../src/redis/server.ts'
 import { Service } from '../../../src/service/service.ts'
@@ -43,12 +44,13 @@ export class RedisNode implements Endpoint {
     member.start()
     precondition(member.node !== null, 'the member runs')
     const process = (this.#process = new MemberProcess({ id: member.id, time: party, chance: createSeededRandom(0) }))
-    const server = new RedisServer(new Service(member.node, { log }), null, {
+    const clock: Clock = {
       now: () => party.now(),
       setTimer: (delayMs, fire) => process.setTimer(delayMs, fire),
       // Streams deliver some events with `process.nextTick`, which runs before the next virtual millisecond.
       defer: (run) => void process.setTimer(1, run),
-    })
+    }
+    const server = new RedisServer(new Service(member.node, { log }), { clock })
     this.#server = server
     this.accept = server.acceptLocks(sandbox)
   }
@@ -88,7 +90,7 @@ export class RedisCluster {
     const shared = { members, raft: defaultRaftOptions, chance: createSeededRandom(seed) }
     for (const id of members) {
       const party = new VirtualProcess(id, time)
-      nodes.push(new RedisNode(await Member.create({ ...shared, id, time: party, network }), party))
+      nodes.push(new RedisNode(await Member.create({ ...shared, id, time: party, network, servesRedis: true }), party))
     }
     for (const node of nodes) node.start()
     await time.until(() => nodes.every(({ member }) => member.isReady), 'every node is ready')

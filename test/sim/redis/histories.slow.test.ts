@@ -191,7 +191,7 @@ t.test('H84 a connection that was accepted without a leader cannot write under t
   const { cluster, time, leader, other, call, callAt, open, settledValue } = await start(t)
   await callAt(leader, acquire)
   const deliver = [cluster.hold(leader, null), cluster.hold(null, leader)]
-  const cutoffs = () => leader.member.node?.replica?.cutoffs.count
+  const cutoffs = () => leader.member.node?.replica?.redis?.cutoffs.count
   const before = cutoffs()
   await time.until(() => cutoffs() !== before, 'the leader has stepped down and noticed the cutoff')
   const wire = await open(leader)

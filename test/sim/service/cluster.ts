@@ -176,6 +176,7 @@ export class ServiceCluster implements AsyncDisposable {
         access: { readsIdentities: file !== null, configSources: () => [] },
         delayWrite: (complete) => void (this.#hungWrites.get(id)?.push(complete) ?? complete()),
         restored: restored ?? null,
+        servesRedis: true,
       }),
     })
     for (const member of this.#members.all) this.#serve(member)

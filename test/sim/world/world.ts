@@ -334,6 +334,7 @@ export class World {
           ),
           join: initialMembers.includes(self) ? [] : ids.map((id) => addressOf(id)),
           httpUrl: `http://${self}`,
+          servesRedis: true,
           limits: limitsOf(this.scenario),
           diskLowBytes: 1,
           restored: restored?.backup ?? null,

@@ -10,10 +10,10 @@ import type { Priority } from '../../node/commands/submission.ts'
 import type { Input } from '../core/responder.ts'
 import { treatmentOf } from '../core/roles.ts'
 import type { Role } from '../core/roles.ts'
-import { AuthContext } from './authorizer.ts'
-import type { Authorizer, Caller, Protected } from './authorizer.ts'
-import { unauthenticated } from './permissions.ts'
-import type { Requirement } from './permissions.ts'
+import { AuthContext } from '../auth/authorizer.ts'
+import type { Authorizer, Caller, Protected } from '../auth/authorizer.ts'
+import { unauthenticated } from '../auth/permissions.ts'
+import type { Requirement } from '../auth/permissions.ts'
 
 const on = ({ body }: Input): readonly string[] => Object(body).locks
 const requiring = (requires: Requirement, role?: Role): Protected => ({ name: 'keyTransaction', requires, role })

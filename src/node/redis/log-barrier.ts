@@ -5,9 +5,9 @@
 // The barrier is an ordinary command of the reader's identity. It therefore stays behind that identity's writes that wait
 // for room at this node, but not behind the burst of another identity (L5).
 import type { NotExecutedCode } from '../../codec/frame.ts'
-import type { CallRequest } from './calls.ts'
+import type { CallRequest } from '../calls/calls.ts'
 import type { ActorIdentity, CommandResult } from '../commands/submission.ts'
-import type { ReadRequest } from './read-rounds.ts'
+import type { ReadRequest } from '../calls/read-rounds.ts'
 
 /**
  * Reads share one command for this long, so that polling clients do not fill the log. A read may miss the entries that

@@ -1,14 +1,14 @@
 // One run of a key transaction against this node's lock table. The draft records the state of every lock that the body
 // touches and the changes that it would make, which together become a `changeLocks` command. It changes nothing itself.
-import { isLockName } from '../api/formats.ts'
-import { asLockName } from '../base/ids.ts'
-import type { ProblemDetails } from '../api/problem.ts'
-import type { LockName } from '../base/ids.ts'
-import type { KeyChange, KeyCondition, KeyState, KeyStep } from '../lockfsm/state/command.ts'
-import type { LockState } from '../lockfsm/state/state.ts'
-import { heldForMs, keyTtlMaxMs, readKey } from '../lockfsm/views/keys.ts'
-import type { KeyView } from '../lockfsm/views/keys.ts'
-import { InvalidRequest, ProblemError, shorten } from './core/rejections.ts'
+import { isLockName } from '../../api/formats.ts'
+import { asLockName } from '../../base/ids.ts'
+import type { ProblemDetails } from '../../api/problem.ts'
+import type { LockName } from '../../base/ids.ts'
+import type { KeyChange, KeyCondition, KeyState, KeyStep } from '../../lockfsm/state/command.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
+import { heldForMs, keyTtlMaxMs, readKey } from '../../lockfsm/views/keys.ts'
+import type { KeyView } from '../../lockfsm/views/keys.ts'
+import { InvalidRequest, ProblemError, shorten } from '../core/rejections.ts'
 
 /** With these limits, the command of a transaction fits into one log entry. */
 export const keyLimits = {

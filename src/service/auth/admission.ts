@@ -1,10 +1,10 @@
 // The step that every command of a client passes before the node submits it, whether it comes from an operation or from
 // a key transaction. It checks the caller's quotas, and counts the call toward them while it is in progress.
-import type { ProblemDetails } from '../api/problem.ts'
-import { consumesSpace } from '../lockfsm/rules/commands.ts'
-import type { UnstampedCommand } from '../node/commands/submission.ts'
-import type { AuthContext } from './auth/authorizer.ts'
-import type { CallPool, Quotas } from './auth/quotas.ts'
+import type { ProblemDetails } from '../../api/problem.ts'
+import { consumesSpace } from '../../lockfsm/rules/commands.ts'
+import type { UnstampedCommand } from '../../node/commands/submission.ts'
+import type { AuthContext } from './authorizer.ts'
+import type { CallPool, Quotas } from './quotas.ts'
 
 /** One bit for each pool, because a node holds up to 100,000 waiting calls and a Set for each would be too large. */
 const bits = { calls: 1, upkeep_calls: 2, waiting_calls: 4 } as const

@@ -1,8 +1,8 @@
 // Orders the transactions of one identity on one node that write the same key. Only one of them could commit, so the
 // others wait here instead of filling the log with conflicts. A transaction joins the queues of all its keys at once,
 // which rules out deadlocks and keeps a transaction on many keys from losing to a stream of smaller ones.
-import type { LockName } from '../base/ids.ts'
-import { TransientMap } from '../base/transient.ts'
+import type { LockName } from '../../base/ids.ts'
+import { TransientMap } from '../../base/transient.ts'
 
 export interface Writer {
   /** The keys in whose queues the writer is. Only `IdentityQueues` changes this. */

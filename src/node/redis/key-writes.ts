@@ -14,10 +14,10 @@ export interface KeyWrite {
 
 export class KeyWrites {
   readonly #table: LockState
-  readonly #byGrant = new WeakMap<Request, KeyWrite>()
-  readonly #loadedAt: Index
+  #byGrant = new WeakMap<Request, KeyWrite>()
+  #loadedAt: Index
 
-  /** `loadedAt` is the index of the checkpoint or snapshot that the table was loaded from. */
+  /** `loadedAt` is the index of the checkpoint that the table was loaded from. */
   constructor(table: LockState, loadedAt: Index) {
     this.#table = table
     this.#loadedAt = loadedAt
@@ -27,6 +27,12 @@ export class KeyWrites {
   latest(lock: LockName): KeyWrite | null {
     const grant = liveKey(this.#table, lock)
     return grant && (this.#byGrant.get(grant) ?? { index: this.#loadedAt, revision: grant.options.revision })
+  }
+
+  /** Call when a snapshot at `index` has replaced the table. */
+  installed(index: Index): void {
+    this.#byGrant = new WeakMap()
+    this.#loadedAt = index
   }
 
   /** Call after the table has applied an entry. */

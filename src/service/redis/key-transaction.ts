@@ -7,41 +7,34 @@
 // - If it reads a TTL, it runs again after an entry that was stamped after the call arrived.
 // - If it extends a revoked key, it runs again as if another client held that key.
 // - If it writes a key that is newer than the call, it runs again once its client is known to be still waiting.
-import { limits } from '../api/limits.ts'
-import type { ProblemDetails } from '../api/problem.ts'
-import { assert } from '../base/assert.ts'
-import type { LockName } from '../base/ids.ts'
-import { otherOwner } from '../lockfsm/rules/commands.ts'
-import type { KeyCondition, KeyStep } from '../lockfsm/state/command.ts'
-import type { LockState } from '../lockfsm/state/state.ts'
-import { isConditionMet } from '../lockfsm/views/keys.ts'
-import type { CommandResult, Priority, Submission, UnstampedCommand } from '../node/commands/submission.ts'
-import type { KeyWrite } from '../node/core/key-writes.ts'
-import type { ServedReplica } from '../node/node-interface.ts'
-import type { Meter, ResultCode } from '../telemetry/metrics.ts'
-import { Admission, poolsOf } from './admission.ts'
-import type { AuthContext, Caller } from './auth/authorizer.ts'
-import {
-  keyAuth,
-  keyDenial,
-  keysInput,
-  maySeeValue,
-  mayTouch,
-  priorityOfSteps,
-  readDenial,
-} from './auth/redis-key-permissions.ts'
-import type { KeyDenial } from './auth/redis-key-permissions.ts'
-import type { CallPool } from './auth/quotas.ts'
-import { noLeader } from './core/node-status.ts'
-import { ProblemError } from './core/rejections.ts'
-import { checkChanges, KeyDraft } from './redis-key-draft.ts'
-import { noKeys } from './redis-key-queues.ts'
-import type { IdentityQueues, KeyQueues, Writer } from './redis-key-queues.ts'
-import type { Backend } from './operations/operation.ts'
-import { nothingDone, notOwner, problemOf } from './operations/results.ts'
+import { limits } from '../../api/limits.ts'
+import type { ProblemDetails } from '../../api/problem.ts'
+import { assert } from '../../base/assert.ts'
+import type { LockName } from '../../base/ids.ts'
+import { otherOwner } from '../../lockfsm/rules/commands.ts'
+import type { KeyCondition, KeyStep } from '../../lockfsm/state/command.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
+import { isConditionMet } from '../../lockfsm/views/keys.ts'
+import type { CommandResult, Priority, Submission, UnstampedCommand } from '../../node/commands/submission.ts'
+import type { KeyWrite } from '../../node/redis/key-writes.ts'
+import type { ServedReplica } from '../../node/node-interface.ts'
+import type { RedisSupport } from '../../node/redis/redis-support.ts'
+import type { Meter, ResultCode } from '../../telemetry/metrics.ts'
+import { Admission, poolsOf } from '../auth/admission.ts'
+import type { AuthContext, Caller } from '../auth/authorizer.ts'
+import { keyAuth, keyDenial, keysInput, maySeeValue, mayTouch, priorityOfSteps, readDenial } from './key-permissions.ts'
+import type { KeyDenial } from './key-permissions.ts'
+import type { CallPool } from '../auth/quotas.ts'
+import { noLeader } from '../core/node-status.ts'
+import { ProblemError } from '../core/rejections.ts'
+import { checkChanges, KeyDraft } from './key-draft.ts'
+import { noKeys } from './key-queues.ts'
+import type { IdentityQueues, KeyQueues, Writer } from './key-queues.ts'
+import type { Backend } from '../operations/operation.ts'
+import { nothingDone, notOwner, problemOf } from '../operations/results.ts'
 
-export { keyLimits } from './redis-key-draft.ts'
-export type { Keys } from './redis-key-draft.ts'
+export { keyLimits } from './key-draft.ts'
+export type { Keys } from './key-draft.ts'
 export type { KeyWrite }
 
 /** The state of a key when it was watched. */
@@ -184,8 +177,8 @@ export class KeyTransaction<T> implements Writer {
 
   /** Reruns come in bursts and a body may be a long script, so they are paced. */
   wake(): void {
-    const { replica } = this.#context.backend.node
-    const pacer = this.#priority === 'renewal' ? replica?.renewalReruns : replica?.reruns
+    const redis = this.#context.backend.node.replica?.redis
+    const pacer = this.#priority === 'renewal' ? redis?.renewalReruns : redis?.reruns
     pacer?.add(() => {
       this.#attempt()
       return false
@@ -262,7 +255,10 @@ export class KeyTransaction<T> implements Writer {
       this.wake()
     }
     if (this.#request.window === undefined) reads.awaitBarrier(auth, passed)
-    else reads.awaitLogBarrier(auth, passed)
+    else
+      reads.awaitBarrier(auth, passed, (replica, request) =>
+        redisOf(replica).logBarrier.read(request, auth.actorIdentity),
+      )
   }
 
   /** The empty command has no effect, so every failure means that nothing was done. */
@@ -317,12 +313,12 @@ export class KeyTransaction<T> implements Writer {
   }
 
   /** Returns true if the window allows the write. Otherwise the call was rejected, or runs again after a refresh. */
-  #checkWindow({ keyWrites }: ServedReplica, { keys }: Write): boolean {
+  #checkWindow(replica: ServedReplica, { keys }: Write): boolean {
     const { window } = this.#request
     if (window === undefined) return true
     const isLate = !this.#releasesOrExtends && window.timeLeftMs() <= 0
     const isCovered = ({ lock }: KeyStep): boolean => {
-      const latest = keyWrites.latest(lock)
+      const latest = redisOf(replica).keyWrites.latest(lock)
       return latest === null || window.covers(latest)
     }
     if (!isLate && keys.every(isCovered)) return true
@@ -339,14 +335,14 @@ export class KeyTransaction<T> implements Writer {
     const { backend } = this.#context
     // A release or an extension names the revision of its key, so no delay can make it affect a later one.
     const timeLeftMs = this.#releasesOrExtends ? undefined : this.#request.window?.timeLeftMs
-    replica.logBarrier.invalidate()
+    redisOf(replica).logBarrier.invalidate()
     this.#submit(replica, { command, timeLeftMs }, (result) => {
       auth.recordResult(command, result)
       if (result.kind === 'unknown') return this.#finish(result, run.denial)
       if (result.kind === 'notDone') return this.#reject(nothingDone(backend.node, result.code, null))
       this.#isFresh = true
       const outcome = result.result
-      if (outcome.kind !== 'rejected') return this.#finishWrite(run, writesAt(replica, keys, result.index))
+      if (outcome.kind !== 'rejected') return this.#finishWrite(run, writesAt(redisOf(replica), keys, result.index))
       if (outcome.code === 'conflict' && ++this.#conflicts < conflictsMax) return this.wake()
       // Libraries know what to do if an extension finds another holder, whereas some crash on an error.
       if (outcome.code === 'token_stale' && !this.#hasMetRevocation) {
@@ -409,8 +405,13 @@ export class KeyTransaction<T> implements Writer {
   }
 }
 
+function redisOf({ redis }: ServedReplica): RedisSupport {
+  assert(redis !== null, 'a node that serves Redis keys supports them')
+  return redis
+}
+
 /** The writes that these steps made in the entry at `index`, unless they have been overwritten. */
-function writesAt({ keyWrites }: ServedReplica, keys: readonly KeyStep[], index: number): readonly KeyWrite[] {
+function writesAt({ keyWrites }: RedisSupport, keys: readonly KeyStep[], index: number): readonly KeyWrite[] {
   return keys.flatMap(({ lock, change }) => {
     const write = change === null || change.kind === 'delete' ? null : keyWrites.latest(lock)
     return write?.index === index ? [write] : []
