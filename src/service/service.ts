@@ -11,8 +11,8 @@ import type { Log } from '../telemetry/log.ts'
 import type { Meter } from '../telemetry/metrics.ts'
 import { Metrics } from '../telemetry/metrics.ts'
 import type { AuditSink } from './auth/audit.ts'
-import { AuthContext, Authorizer } from './auth/authorizer.ts'
-import type { Caller } from './auth/authorizer.ts'
+import { Authorizer } from './auth/authorizer.ts'
+import type { AuthContext, Caller } from './auth/authorizer.ts'
 import { Connections } from './auth/connections.ts'
 import { Enforcement } from './auth/enforcement.ts'
 import { IdentityEditor } from './auth/identity-editor.ts'
@@ -21,6 +21,8 @@ import { Quotas } from './auth/quotas.ts'
 import { afterRealTime, Reauthorizer } from './auth/reauthorizer.ts'
 import type { After } from './auth/reauthorizer.ts'
 import { CommandCall } from './command-call.ts'
+import { checkServedVersion, needsBarrier } from './core/barrier.ts'
+import type { NeedsBarrier } from './core/barrier.ts'
 import { loadedTable, whyNotReady } from './core/node-status.ts'
 import { Reads } from './core/reads.ts'
 import type { View } from './core/reads.ts'
@@ -52,6 +54,12 @@ import type { CronEvaluator } from './workers/next-run.ts'
 /** Short enough for a revocation to end open calls within a second. */
 const identitiesCheckMs = 250
 const loadingCheckMs = 50
+
+/**
+ * Why a call that has had no effect must start again: a check depends on what the lock table may lack, the caller's
+ * identity may have changed, or the node has not loaded its data.
+ */
+type Obstacle = NeedsBarrier | 'needsConfirmation' | 'needsLoadedData'
 
 export interface ServiceOptions {
   readonly log: Log
@@ -114,7 +122,7 @@ export class Service implements Backend {
     this.randomBytes = options.randomBytes
     this.reads = new Reads(node, (user, resource) => this.quotas.check(user, resource))
     const mode = access?.mode ?? (options.failsClosed === true ? 'unset' : 'open')
-    const enforcement = new Enforcement(mode, { node, reads: this.reads, log })
+    const enforcement = new Enforcement(mode, node, log)
     this.authorizer = new Authorizer(node, { reads: this.reads, access: access ?? null, enforcement, audit, wallClock })
     this.identityEditor = new IdentityEditor(this.authorizer, { reads: this.reads, now: wallClock, after: this.after })
     this.reauthorizer = mode === 'require' || mode === 'unset' ? new Reauthorizer(this.authorizer, after) : null
@@ -156,36 +164,72 @@ export class Service implements Backend {
     })
   }
 
-  #start(operation: Operation, caller: Caller, input: Input, responder: Responder): void {
+  #start(operation: Operation, caller: Caller, input: Input, responder: Responder, isPastBarrier = false): void {
     try {
       const { params, query, isFromLibrary, idempotencyKey, lastEventId } = input
       // This comes first, because another cluster may also have other access keys, and a denial would hide the cause.
       if (input.cluster !== undefined) this.#checkCluster(input.cluster)
       const body = validate(operation, input)
-      const chargeTo = () => ({
-        meter: this.#unstarted(),
-        user: new AuthContext(this.authorizer, caller, operation, input),
-      })
-      const restart = (): void => this.#start(operation, caller, input, responder)
-      this.reads.withBarrier(responder, chargeTo, () => {
-        const auth = this.authorizer.authorize(caller, operation, input)
-        if (this.authorizer.needsBarrier(auth, operation))
-          return this.#afterBarrier(operation, auth, responder, restart)
-        // Commands and views fail at once without the data, so that their clients try another node.
-        if ('run' in operation && this.authorizer.needsLoadedData(operation))
-          return this.after(loadingCheckMs, () => {
-            if (responder.isOpen && !this.#isClosed) restart()
-          })
-        const call = { params, query, body, isFromLibrary, idempotencyKey, lastEventId, auth, backend: this }
-        if ('command' in operation) this.#command(operation, call, responder)
-        else if ('view' in operation) this.#read(operation, call, responder, restart)
-        else if ('compose' in operation) this.#compose(operation, call, responder)
-        else administer(operation, call, responder)
-      })
+      const auth = this.authorizer.contextOf(caller, operation, input)
+      const call = {
+        params,
+        query,
+        body,
+        isFromLibrary,
+        idempotencyKey,
+        lastEventId,
+        isPastBarrier,
+        auth,
+        backend: this,
+      }
+      const obstacle = this.#authorize(operation, call) ?? this.#dispatch(operation, call, responder)
+      if (obstacle !== null) this.#restartAfter(obstacle, operation, auth, responder)
     } catch (error) {
       if (error instanceof ProblemError) this.reject(responder, error.problem)
       else responder.fail(error)
     }
+  }
+
+  #authorize(operation: Operation, { auth, isPastBarrier }: Call): Obstacle | null {
+    const { authorizer } = this
+    if (authorizer.authorize(auth, isPastBarrier) === needsBarrier) return needsBarrier
+    if (authorizer.needsConfirmation(auth, isPastBarrier)) return 'needsConfirmation'
+    // Commands and views fail at once without the data, so that their clients try another node.
+    return 'run' in operation && authorizer.needsLoadedData(operation) ? 'needsLoadedData' : null
+  }
+
+  #dispatch(operation: Operation, call: Call, responder: Responder): NeedsBarrier | null {
+    if ('command' in operation) return this.#command(operation, call, responder)
+    if ('compose' in operation) return this.#compose(operation, call, responder)
+    if ('view' in operation) this.#read(operation, call, responder)
+    else administer(operation, call, responder)
+    return null
+  }
+
+  #restartAfter(obstacle: Obstacle, operation: Operation, auth: AuthContext, responder: Responder): void {
+    const { caller, input } = auth
+    if (obstacle === 'needsLoadedData') {
+      return this.after(loadingCheckMs, () => {
+        if (responder.isOpen && !this.#isClosed) this.#start(operation, caller, input, responder)
+      })
+    }
+    // A call that waits only for the confirmation was authorized, so its failure is counted and audited under its own name.
+    const wasAuthorized = obstacle === 'needsConfirmation'
+    const { metric } = operation
+    this.reads.begin(responder, {
+      meter: wasAuthorized && metric !== undefined ? this.metrics.meter(metric) : this.#unstarted(),
+      user: auth,
+      stale: false,
+      isLong: false,
+      view: () => {
+        this.#start(operation, caller, input, responder, true)
+        return 'restarted'
+      },
+      failed: ({ code }) => {
+        if (!wasAuthorized || code !== 'no_leader' || !auth.isAudited) return
+        if (!auth.hasAuditQuota || this.quotas.check(auth, 'audit_lines') === null) auth.recordAction(code)
+      },
+    })
   }
 
   /** Rejects a call that was not started, and counts it. Transports use this for input that they cannot parse. */
@@ -203,7 +247,9 @@ export class Service implements Backend {
     this.authorizer.audit.flush()
   }
 
-  readonly #unstarted = (): Meter => this.metrics.meter('unread')
+  #unstarted(): Meter {
+    return this.metrics.meter('unread')
+  }
 
   #limitSources(): LimitSources {
     const table = loadedTable(this.node)
@@ -222,37 +268,24 @@ export class Service implements Backend {
     })
   }
 
-  /** The call was authorized, so it is counted and audited under its own name if the barrier fails. */
-  #afterBarrier({ metric }: Operation, auth: AuthContext, responder: Responder, restart: () => void): void {
-    this.reads.begin(responder, {
-      meter: metric === undefined ? this.#unstarted() : this.metrics.meter(metric),
-      user: auth,
-      stale: false,
-      isLong: false,
-      view: () => {
-        this.reads.pastBarrier(restart)
-        return 'restarted'
-      },
-      failed: ({ code }) => {
-        if (code !== 'no_leader' || !auth.isAudited) return
-        if (!auth.hasAuditQuota || this.quotas.check(auth, 'audit_lines') === null) auth.recordAction(code)
-      },
-    })
-  }
-
-  #command(operation: CommandOperation, call: Call, responder: Responder): void {
+  #command(operation: CommandOperation, call: Call, responder: Responder): NeedsBarrier | null {
+    const { auth, isPastBarrier } = call
     // A node that is not bootstrapped has no version yet, and rejects the command itself.
-    if (this.node.replica !== null) this.reads.requireServedVersion()
-    const command = operation.command(call)
-    new CommandCall(operation, call, call.auth.attachActor(command), responder).begin()
+    if (this.node.replica !== null && checkServedVersion(this.node, isPastBarrier) === needsBarrier) return needsBarrier
+    const built = operation.command(call)
+    const command = built === needsBarrier ? needsBarrier : auth.attachActor(built, isPastBarrier)
+    if (command === needsBarrier) return needsBarrier
+    new CommandCall(operation, call, command, responder).begin()
+    return null
   }
 
-  #read(operation: ReadOperation, call: Call, responder: Responder, restart: () => void): void {
+  #read(operation: ReadOperation, call: Call, responder: Responder): void {
+    const restart = (): void => this.#start(operation, call.auth.caller, call.auth.input, responder)
     const { metric, isLong = false } = operation
     const stale = Object(call.query).consistency === 'stale'
     const view = postponable(operation.view(call, responder), responder, restart)
     // A long read waits in a queue, and a stale one may have been authorized by a node that lags behind the log.
-    const mayBeOutdated = stale && isLong && !this.reads.isPastBarrier
+    const mayBeOutdated = stale && isLong && !call.isPastBarrier
     this.reads.begin(responder, {
       meter: this.metrics.meter(metric),
       user: call.auth,
@@ -270,8 +303,8 @@ export class Service implements Backend {
     }
   }
 
-  #compose(operation: CompositeOperation, call: Call, responder: Responder): void {
-    this.reads.requireServedVersion()
+  #compose(operation: CompositeOperation, call: Call, responder: Responder): NeedsBarrier | null {
+    if (checkServedVersion(this.node, call.isPastBarrier) === needsBarrier) return needsBarrier
     const meter = this.metrics.meter(operation.metric)
     const startedAt = performance.now()
     const respond = (result: Result): void => {
@@ -290,6 +323,7 @@ export class Service implements Backend {
         meter.count('internal')
         responder.fail(error)
       })
+    return null
   }
 
   /** Tokens and session ids are unique only within a cluster, so a call for another one could hit an unrelated holder. */

@@ -14,6 +14,8 @@ import type { Actor } from '../../lockfsm/state/command.ts'
 import { withStoredRequestId } from '../../lockfsm/views/queries.ts'
 import type { ActorIdentity, CommandResult, FinalResult, UnstampedCommand } from '../../node/commands/submission.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
+import { needsBarrier, requestBarrier } from '../core/barrier.ts'
+import type { NeedsBarrier } from '../core/barrier.ts'
 import { whyNotReady } from '../core/node-status.ts'
 import type { Reads } from '../core/reads.ts'
 import { unidentified } from '../core/pool.ts'
@@ -26,7 +28,7 @@ import type { AuditEvent, AuditSink } from './audit.ts'
 import type { Enforcement } from './enforcement.ts'
 import { IdentitySync } from './identity-sync.ts'
 import { restrictToOwnerless } from './ownerless.ts'
-import { denialFor, mayOperate, unauthenticated } from './permissions.ts'
+import { denialFor, mayOperate, reliesOnOwnerless, unauthenticated } from './permissions.ts'
 import type { Requirement } from './permissions.ts'
 
 /** The sender of a request, or of all calls on a multiplexed connection. */
@@ -96,22 +98,39 @@ export class Authorizer {
     else identified({ credential: examined, address })
   }
 
-  /** Throws a ProblemError if the call is denied. With `--access report` the denial is only recorded. */
-  authorize(caller: Caller, operation: Protected, input: Input): AuthContext {
+  /** Authenticates the caller of a call by the node's latest identities. */
+  contextOf(caller: Caller, operation: Protected, input: Input): AuthContext {
     this.identities?.refresh()
-    const auth = new AuthContext(this, caller, operation, input)
+    return new AuthContext(this, caller, operation, input)
+  }
+
+  /** Null if the call is allowed. Throws a ProblemError if it is denied. With `--access report` the denial is only recorded. */
+  authorize(auth: AuthContext, isPastBarrier: boolean): NeedsBarrier | null {
+    if (this.checkTable(auth, isPastBarrier) === needsBarrier) return needsBarrier
     const denial = auth.denial()
-    if (denial === null) return auth
+    if (denial === null) return null
     // The permission may have been granted a moment ago, and a key may have expired only in an old access file.
-    if (this.isEnforced && (denial.code === 'forbidden' || this.mustConfirm(auth))) this.#reads.requireBarrier()
+    const mayBeOutdated = this.isEnforced && (denial.code === 'forbidden' || this.mustConfirm(auth))
+    if (mayBeOutdated && !isPastBarrier) return requestBarrier(this.node)
     auth.recordDenial(denial)
     if (this.isEnforced) throw new ProblemError(denial)
-    return auth
+    return null
+  }
+
+  /** Null if the lock table is recent enough to authorize the call. Throws a ProblemError if the node is closed or not ready. */
+  checkTable(auth: AuthContext, isPastBarrier: boolean): NeedsBarrier | null {
+    if (auth.operation.requires === null) return null
+    if (this.enforcement.admit(auth, isPastBarrier) === needsBarrier) return needsBarrier
+    if (this.access === null || isPastBarrier) return null
+    const lacksOwnerless = reliesOnOwnerless(auth.authentication, auth.operation) && !this.hasOwnerless()
+    return lacksOwnerless ? requestBarrier(this.node) : null
   }
 
   /** Whether an authorized call must pass a read barrier and then be authorized again. */
-  needsBarrier(auth: AuthContext, { requires }: Protected): boolean {
-    return this.mustConfirm(auth) && requires !== null && !this.#revealsNothingNew(auth) && !this.#reads.isPastBarrier
+  needsConfirmation(auth: AuthContext, isPastBarrier: boolean): boolean {
+    return (
+      this.mustConfirm(auth) && auth.operation.requires !== null && !this.#revealsNothingNew(auth) && !isPastBarrier
+    )
   }
 
   /**
@@ -163,38 +182,28 @@ export class Authorizer {
     return this.access?.authenticate(credential) ?? noCredential
   }
 
-  /** Whether any session or request has no owner. Throws NotReady. */
+  /** Whether any session or request in this node's lock table has no owner. */
   readonly hasOwnerless = (): boolean => {
     const { replica } = this.node
-    if (replica !== null && countOwnerless(replica.table) > 0) return true
-    this.#reads.requireBarrier()
-    return false
-  }
-
-  /** The command that a caller without an identity may send instead of this one, or null. Throws NotReady. */
-  ownerlessCommand(command: UnstampedCommand): UnstampedCommand | null {
-    const { replica } = this.node
-    const allowed = replica === null ? null : restrictToOwnerless(replica.table, command)
-    if (allowed === null) this.#reads.requireBarrier()
-    return allowed
+    return replica !== null && countOwnerless(replica.table) > 0
   }
 }
 
-/** An authorized call. It determines the actor of the command, what the response may show, and the audit events. */
+/** A call and its authenticated caller. It determines the actor of the command, what the response may show, and the audit events. */
 export class AuthContext {
   /** The result of authentication at the start of the call. */
   readonly authentication: AuthnResult
+  readonly caller: Caller
+  readonly operation: Protected
+  readonly input: Input
   readonly #authorizer: Authorizer
-  readonly #caller: Caller
-  readonly #operation: Protected
-  readonly #input: Input
 
   constructor(authorizer: Authorizer, caller: Caller, operation: Protected, input: Input) {
     this.authentication = authorizer.authenticate(caller)
     this.#authorizer = authorizer
-    this.#caller = caller
-    this.#operation = operation
-    this.#input = input
+    this.caller = caller
+    this.operation = operation
+    this.input = input
   }
 
   get identity(): string | null {
@@ -218,13 +227,11 @@ export class AuthContext {
     return this.authentication.kind === 'none' && this.#authorizer.isEnforced
   }
 
-  /** Null if the call is allowed. Throws a ProblemError if this node cannot decide that, or is closed. */
+  /** Null if the call is allowed, according to this node's identities and lock table. */
   denial(authentication = this.authentication): ProblemDetails | null {
-    const { requires, role } = this.#operation
-    if (requires === null) return null
-    this.#authorizer.enforcement.admit(this)
-    if (this.#authorizer.access === null) return null
-    return denialFor(authentication, { requires, role }, this.#input, this.#authorizer.hasOwnerless)
+    const { requires, role } = this.operation
+    if (requires === null || this.#authorizer.access === null) return null
+    return denialFor(authentication, { requires, role }, this.input, this.#authorizer.hasOwnerless)
   }
 
   /**
@@ -235,17 +242,13 @@ export class AuthContext {
     return this.denial(this.reauthenticate())
   }
 
-  get caller(): Caller {
-    return this.#caller
-  }
-
   get credential(): Credential {
-    return this.#caller.credential
+    return this.caller.credential
   }
 
   /** Checks the caller's access key or JWT again, because it may have expired or been revoked. */
   reauthenticate(): AuthnResult {
-    return this.#authorizer.authenticate(this.#caller)
+    return this.#authorizer.authenticate(this.caller)
   }
 
   /** Anyone who knows a request id can retry the request, so only its owner sees the id. Others see an empty string. */
@@ -255,10 +258,10 @@ export class AuthContext {
   }
 
   /** Sets the actor of a new command. Throws a ProblemError. */
-  attachActor(given: UnstampedCommand): UnstampedCommand {
-    const command = this.isAnonymous ? this.#restrictAnonymous(given) : given
+  attachActor(given: UnstampedCommand, isPastBarrier: boolean): UnstampedCommand | NeedsBarrier {
+    const command = this.isAnonymous ? this.#restrictAnonymous(given, isPastBarrier) : given
     const authorizer = this.#authorizer
-    if (authorizer.access === null) return command
+    if (command === needsBarrier || authorizer.access === null) return command
     const actors = actorsOf(this.authentication.identity)
     // The command is changed in place, because a copy would cost more than the rest of authorization.
     const mutable: { kind: string; by?: Actor } = command
@@ -269,13 +272,13 @@ export class AuthContext {
   }
 
   get isOperatorAction(): boolean {
-    const permission = this.#operation.requires?.permission
+    const permission = this.operation.requires?.permission
     return permission === 'operate' || permission === 'administer'
   }
 
   /** Operator actions, and calls that give a reason, are audited regardless of their outcome. */
   get isAudited(): boolean {
-    const { query } = this.#input
+    const { query } = this.input
     return this.isOperatorAction || (typeof query === 'object' && query !== null && 'reason' in query)
   }
 
@@ -290,7 +293,7 @@ export class AuthContext {
     const { audit, isEnforced } = this.#authorizer
     const event = this.auditEvent({ outcome, ...(owners.length > 0 && { owners }) })
     // No quota may reject a release or a renewal. Their lines are throttled, unless another identity loses a lock.
-    const keepsGrant = treatmentOf(this.#operation).servesHolder && !isRelease(this.#operation)
+    const keepsGrant = treatmentOf(this.operation).servesHolder && !isRelease(this.operation)
     const isRepeatable = !this.isOperatorAction && (owners.length === 0 || keepsGrant)
     if (!this.hasAuditQuota) audit.action(event)
     else if (isRepeatable && isEnforced) audit.throttled(event)
@@ -318,27 +321,30 @@ export class AuthContext {
 
   /** Whether the call only reads this node's own state. */
   get isLocal(): boolean {
-    const operation = this.#operation
+    const operation = this.operation
     return (
-      Object(this.#input.query).consistency === 'stale' ||
+      Object(this.input.query).consistency === 'stale' ||
       ('run' in operation && operation.requires?.permission === 'read')
     )
   }
 
-  #restrictAnonymous(command: UnstampedCommand): UnstampedCommand {
-    const allowed = this.#authorizer.ownerlessCommand(command)
+  /** Returns the command that a caller without an identity may send instead of this one. */
+  #restrictAnonymous(command: UnstampedCommand, isPastBarrier: boolean): UnstampedCommand | NeedsBarrier {
+    const { node } = this.#authorizer
+    const allowed = node.replica === null ? null : restrictToOwnerless(node.replica.table, command)
     if (allowed !== null) return allowed
+    if (!isPastBarrier) return requestBarrier(node)
     const denial = unauthenticated(noCredential)
     this.recordDenial(denial)
     throw new ProblemError(denial)
   }
 
   #mayOperate(command: UnstampedCommand): boolean {
-    const { requires } = this.#operation
+    const { requires } = this.operation
     if (requires === null) return false
     // A lock in a session counts toward the quota of the session's owner, who may be outside the caller's scope.
     const isInSession = command.kind === 'acquire' && command.session !== null
-    return mayOperate(this.authentication, isInSession ? onSessions : requires, this.#input)
+    return mayOperate(this.authentication, isInSession ? onSessions : requires, this.input)
   }
 
   /** The owners according to the local lock table, for a command whose outcome is unknown. */
@@ -368,14 +374,14 @@ export class AuthContext {
   }
 
   auditEvent(end: Pick<AuditEvent, 'outcome' | 'owners' | 'detail' | 'enforced'>): AuditEvent {
-    const { credential: sent, address } = this.#caller
+    const { credential: sent, address } = this.caller
     const credential = sent.kind === 'key' ? sent.id : sent.kind === 'token' ? sent.subject : null
     return {
       identity: this.identity,
       credential,
       address,
-      act: this.#operation.name,
-      object: auditedFields(this.#input),
+      act: this.operation.name,
+      object: auditedFields(this.input),
       ...end,
     }
   }

@@ -8,7 +8,8 @@ import type { SharedSetting } from '../../base/config-source.ts'
 import { oldestServedVersion } from '../../lockfsm/state/version.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 import type { Log } from '../../telemetry/log.ts'
-import type { Reads } from '../core/reads.ts'
+import { needsBarrier } from '../core/barrier.ts'
+import type { NeedsBarrier } from '../core/barrier.ts'
 import { ProblemError } from '../core/rejections.ts'
 
 /** `unset`: the node has no access file, and the operator has not said that it may be open. */
@@ -25,17 +26,15 @@ export class Enforcement {
   readonly source: ConfigSource
   readonly #mode: EnforcementMode
   readonly #node: ServedNode
-  readonly #reads: Reads
   readonly #log: Log
   /** Whether the lock table has had everything that was committed before this process started. */
   #hasCaughtUp = false
   #isRecording = false
   #hasWarned = false
 
-  constructor(mode: EnforcementMode, { node, reads, log }: { node: ServedNode; reads: Reads; log: Log }) {
+  constructor(mode: EnforcementMode, node: ServedNode, log: Log) {
     this.#mode = mode
     this.#node = node
-    this.#reads = reads
     this.#log = log
     this.source = new ConfigSource(
       'access_file',
@@ -62,15 +61,17 @@ export class Enforcement {
    * the first call waits for the read barrier. A call that only reads this node's own state needs no quorum, because
    * that state is then older than the enforcement.
    */
-  admit(call: { readonly isLocal: boolean }): void {
-    if (this.#mode !== 'unset') return this.#record()
+  admit(call: { readonly isLocal: boolean }, isPastBarrier: boolean): NeedsBarrier | null {
+    this.#record()
     if (this.isClosed) throw new ProblemError(closedProblem)
-    if (this.#hasCaughtUp) return
+    if (this.#mode !== 'unset' || this.#hasCaughtUp) return null
     const { replica } = this.#node
     // A backup also contains the committed entries that are not applied yet.
-    if (call.isLocal && (replica?.hasState !== true || replica.appliedIndex >= replica.core.raft.commitIndex)) return
-    this.#reads.interruptForBarrier()
+    if (call.isLocal && (replica?.hasState !== true || replica.appliedIndex >= replica.core.raft.commitIndex))
+      return null
+    if (!isPastBarrier) return needsBarrier
     this.#hasCaughtUp = true
+    return null
   }
 
   /** Must be called periodically, so that an idle cluster is protected, too. */

@@ -51,10 +51,17 @@ export function denialFor(
     const missing = missingScope(authentication.identity.permissions, requires, input)
     return missing === null ? null : forbidden(authentication.identity, requires.permission, missing)
   }
-  const allowsAnonymous = treatmentOf(operation).servesHolder && requires.needsIdentity !== true
   // The command is then restricted to the ownerless ones (ownerless.ts).
-  if (authentication.kind === 'none' && allowsAnonymous && hasOwnerless()) return null
+  if (reliesOnOwnerless(authentication, operation) && hasOwnerless()) return null
   return unauthenticated(authentication)
+}
+
+/** Whether the call is allowed only while a session or a request without an identity exists. */
+export function reliesOnOwnerless(
+  { kind }: AuthnResult,
+  operation: WithRole & { readonly requires: Requirement | null },
+): boolean {
+  return kind === 'none' && treatmentOf(operation).servesHolder && operation.requires?.needsIdentity !== true
 }
 
 export function unauthenticated({ kind, why }: Exclude<AuthnResult, { kind: 'proven' }>): ProblemDetails {

@@ -1,31 +1,15 @@
 // Runs reads of the lock table, and limits how many are in progress. A read is linearizable unless the client asks for
 // a stale one.
-//
-// This file also provides the read barrier (thesis §6.4). A node's lock table can lag behind the log, so the node must
-// conclude nothing from what the table lacks, such as a cluster version or a lock without an owner. A call that depends
-// on such a fact is interrupted, waits for the barrier, and starts again. Only calls that would be rejected, or that
-// reach a cluster that is not finalized, pay for it.
 import type { ProblemDetails } from '../../api/problem.ts'
-import type { ClusterVersion } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
-import { oldestServedVersion } from '../../lockfsm/state/version.ts'
 import type { Pacer } from '../../node/host/pacer.ts'
 import type { ServedNode, ServedReplica } from '../../node/node-interface.ts'
 import type { BarrierRequest } from '../../node/redis/log-barrier.ts'
 import type { Meter } from '../../telemetry/metrics.ts'
 import type { ResultCode } from '../../telemetry/metrics.ts'
-import {
-  clusterVersion,
-  loadedTable,
-  noLeader,
-  notLoaded,
-  whyNotReady,
-  whyNotServed,
-  whyRejected,
-} from './node-status.ts'
+import { loadedTable, noLeader, notLoaded, whyRejected } from './node-status.ts'
 import { Pool } from './pool.ts'
 import type { PoolUser } from './pool.ts'
-import { NotReady, ProblemError } from './rejections.ts'
 import { ok } from './responder.ts'
 import type { Responder, Result } from './responder.ts'
 
@@ -63,7 +47,6 @@ const openMax = 10_000
 const longMax = 100
 
 const tooMany: ProblemDetails = { code: 'overloaded', detail: 'too many reads are in progress' }
-const interruption = new Error('this call needs a read barrier, and was not started by Reads.withBarrier')
 
 export class Reads {
   /**
@@ -73,8 +56,6 @@ export class Reads {
   readonly pools: Readonly<Record<ReadResource, Pool>> = { reads: new Pool(openMax), long_reads: new Pool(longMax) }
   readonly #node: ServedNode
   readonly #checkQuota: QuotaCheck
-  /** True while a call runs for the second time. Calls start synchronously, so there is at most one. */
-  #isBarrierPassed = false
 
   constructor(node: ServedNode, checkQuota: QuotaCheck) {
     this.#node = node
@@ -97,16 +78,6 @@ export class Reads {
     else replica.read({ ready, noLeader: () => this.#reject(call, noLeader(node)) })
   }
 
-  /** Starts a call. `start` may run twice, so it must have no effect before it calls `requireBarrier`. */
-  withBarrier(responder: Responder, chargeTo: () => Pick<Read, 'meter' | 'user'>, start: () => void): void {
-    try {
-      start()
-    } catch (error) {
-      if (error !== interruption) throw error
-      this.begin(responder, { ...chargeTo(), stale: false, isLong: false, view: () => this.#restart(start) })
-    }
-  }
-
   /**
    * Calls `passed` with null once the lock table has everything that was committed before now. `start` can begin a
    * stronger barrier instead.
@@ -127,61 +98,12 @@ export class Reads {
     })
   }
 
-  get isPastBarrier(): boolean {
-    return this.#isBarrierPassed
-  }
-
-  /** Runs a part of a call that has already passed the barrier, so that `requireBarrier` returns. */
-  pastBarrier<T>(run: () => T): T {
-    this.#isBarrierPassed = true
-    try {
-      return run()
-    } finally {
-      this.#isBarrierPassed = false
-    }
-  }
-
-  /** Returns only if the lock table has everything that was committed before the current call arrived. */
-  requireBarrier(): void {
-    if (this.#isBarrierPassed) return
-    throw this.#node.replica?.fitness.canStartRequests === true ? interruption : new NotReady(whyNotReady(this.#node))
-  }
-
-  /** Like `requireBarrier`, but a node that is not ready waits for a leader instead of rejecting the call at once. */
-  interruptForBarrier(): void {
-    if (!this.#isBarrierPassed) throw interruption
-  }
-
-  /** Whether the cluster has this version. A negative result is decided after the read barrier. */
-  hasVersion(needed: ClusterVersion): boolean {
-    if (clusterVersion(this.#node) >= needed) return true
-    this.requireBarrier()
-    return false
-  }
-
-  /** Returns only if the cluster has a version at which this release serves commands. */
-  requireServedVersion(): void {
-    if (clusterVersion(this.#node) >= oldestServedVersion) return
-    this.interruptForBarrier()
-    throw new NotReady(whyNotServed(this.#node))
-  }
-
   /** Counts a new read, or returns its rejection. The caller must take it out of the pool again. */
   admit(user: PoolUser): ProblemDetails | null {
     const { reads } = this.pools
     const problem = this.#checkQuota(user, 'reads') ?? (reads.total >= reads.max ? tooMany : null)
     if (problem === null) reads.add(user.identity, 1)
     return problem
-  }
-
-  #restart(start: () => void): Result | 'restarted' {
-    try {
-      this.pastBarrier(start)
-      return 'restarted'
-    } catch (error) {
-      if (error instanceof ProblemError) return { problem: error.problem }
-      throw error
-    }
   }
 
   #start(call: ReadCall): boolean {

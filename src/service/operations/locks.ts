@@ -9,6 +9,8 @@ import type { GrantResult } from '../../lockfsm/state/outcome.ts'
 import type { RunOptions } from '../../lockfsm/state/lock-options.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { addressedLock } from '../auth/permissions.ts'
+import { isVersionUncertain, requestBarrier } from '../core/barrier.ts'
+import type { NeedsBarrier } from '../core/barrier.ts'
 import { clusterVersion } from '../core/node-status.ts'
 import { InvalidRequest } from '../core/rejections.ts'
 import { ok } from '../core/responder.ts'
@@ -19,6 +21,7 @@ import { firstRenewalMs } from './renewal-times.ts'
 import { resultOf } from './results.ts'
 
 type AcquireCall = Call<unknown, unknown, Static<typeof api.AcquireBody>>
+type ReleaseCall = Call<Static<typeof api.LockParams>, unknown, Static<typeof api.ReleaseBody>>
 
 export const acquireLock = operation({
   name: 'acquireLock',
@@ -98,7 +101,7 @@ export const releaseLock = operation({
   body: api.ReleaseBody,
   responses: { ok: api.ReleaseResponse },
   errors: ['token_stale'],
-  command: ({ params, body, backend }) => releaseCommand(params.lock, body, backend),
+  command: releaseCommand,
 })
 
 export const releaseLocks = operation({
@@ -275,22 +278,21 @@ function runOf(body: AcquireCall['body'], backend: Backend): RunOptions | null {
   return { run: once, maxAttempts, attempt: 0, at, retryMs, mustConfirm: confirm, keep }
 }
 
-function releaseCommand(name: string, body: Static<typeof api.ReleaseBody>, backend: Backend): Release | ReleaseFailed {
+function releaseCommand({ params, body, backend, isPastBarrier }: ReleaseCall): Release | ReleaseFailed | NeedsBarrier {
   const { outcome, cause = null } = body
-  const lock = asLockName(name)
+  const lock = asLockName(params.lock)
   const token = asToken(body.token)
   const session = sessionOrNull(body.session)
   if (outcome === 'failed' || outcome === 'interrupted')
     return { kind: 'releaseFailed', lock, token, session, cause, isInterrupted: outcome === 'interrupted' }
   if (cause !== null) throw new InvalidRequest('cause', 'is allowed only with the outcome `failed` or `interrupted`')
-  const lacksOutcome = (outcome === undefined && requiresOutcomes(backend)) || undefined
-  return { kind: 'release', lock, token, session, lacksOutcome }
-}
-
-/** Only a node that is not ready asks the leader for the version, or every release would wait for that during an upgrade. */
-function requiresOutcomes({ node, reads }: Backend): boolean {
+  if (outcome !== undefined) return { kind: 'release', lock, token, session, lacksOutcome: undefined }
+  const { node } = backend
+  // A node that is ready trusts its own version, or every release would wait for the leader during an upgrade.
   const isReady = node.replica?.fitness.canStartRequests === true
-  return isReady ? clusterVersion(node) >= since.explicitOutcomes : reads.hasVersion(since.explicitOutcomes)
+  if (!isReady && isVersionUncertain(node, since.explicitOutcomes, isPastBarrier)) return requestBarrier(node)
+  const lacksOutcome = clusterVersion(node) >= since.explicitOutcomes || undefined
+  return { kind: 'release', lock, token, session, lacksOutcome }
 }
 
 function checkDistinct(names: readonly string[]): void {

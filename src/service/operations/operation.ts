@@ -12,6 +12,7 @@ import type { IdentityEditor } from '../auth/identity-editor.ts'
 import type { Requirement } from '../auth/permissions.ts'
 import type { Quotas } from '../auth/quotas.ts'
 import type { After, Reauthorizer } from '../auth/reauthorizer.ts'
+import type { NeedsBarrier } from '../core/barrier.ts'
 import type { Reads } from '../core/reads.ts'
 import type { Read, View } from '../core/reads.ts'
 import type { Input, Responder, Result, Status } from '../core/responder.ts'
@@ -49,6 +50,8 @@ export interface Backend {
 
 /** A call that has been validated and authorized. */
 export interface Call<Params = unknown, Query = unknown, Body = unknown> extends Input<Params, Query, Body> {
+  /** Whether the lock table has everything that was committed before the call arrived (core/barrier.ts). */
+  readonly isPastBarrier: boolean
   readonly auth: AuthContext
   readonly backend: Backend
 }
@@ -60,7 +63,7 @@ interface Common<C> extends WithRole {
   /** The label of the operation in metrics. */
   readonly metric?: string
   /** The permission that a caller needs, or null if the operation is public. */
-  readonly requires: Requirement<Omit<C, 'auth' | 'backend'>> | null
+  readonly requires: Requirement<Omit<C, 'isPastBarrier' | 'auth' | 'backend'>> | null
   readonly responses: Readonly<Partial<Record<Status, TSchema>>>
   /** Its own error codes, besides those that all operations of its kind have. */
   readonly errors?: readonly ErrorCode[]
@@ -70,7 +73,7 @@ interface Common<C> extends WithRole {
 export interface CommandOperation<C = Call> extends Common<C> {
   readonly metric: string
   /** Must have no side effects. Throws InvalidRequest if fields contradict each other. */
-  readonly command: (call: C) => UnstampedCommand
+  readonly command: (call: C) => UnstampedCommand | NeedsBarrier
   /** Default: `resultOf`. */
   readonly result?: (outcome: FinalResult, call: C) => Result
 }

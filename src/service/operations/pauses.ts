@@ -6,6 +6,8 @@ import type { NameScope } from '../../base/name-scope.ts'
 import { describePause } from '../../base/pause-text.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import * as views from '../../lockfsm/views/pauses.ts'
+import { isVersionUncertain, needsBarrier, requestBarrier } from '../core/barrier.ts'
+import type { NeedsBarrier } from '../core/barrier.ts'
 import { clusterVersion } from '../core/node-status.ts'
 import { InvalidRequest } from '../core/rejections.ts'
 import { ok } from '../core/responder.ts'
@@ -22,10 +24,13 @@ export const pause = operation({
   responses: { ok: api.PauseResponse },
   errors: ['quota_exceeded'],
   command: (call) => {
-    const { body, backend } = call
+    const { body, backend, isPastBarrier } = call
+    const { node } = backend
     const scope = requestedScope(body)
-    checkScopeVersion(scope, call)
-    const isOlderTable = body.durationMs !== undefined && !backend.reads.hasVersion(since.keptPauses)
+    if (checkScopeVersion(scope, call) === needsBarrier) return needsBarrier
+    const isTimed = body.durationMs !== undefined
+    if (isTimed && isVersionUncertain(node, since.keptPauses, isPastBarrier)) return requestBarrier(node)
+    const isOlderTable = isTimed && clusterVersion(node) < since.keptPauses
     if (isOlderTable && body.shorten !== true) rejectShorterPause(call)
     return {
       kind: 'pause',
@@ -34,15 +39,16 @@ export const pause = operation({
       reason: body.reason ?? null,
       owner: body.owner ?? null,
       at: Math.max(0, Math.floor(backend.wallClock())),
-      ...(body.shorten === true && body.durationMs !== undefined && !isOlderTable && { mayShorten: true }),
+      ...(body.shorten === true && isTimed && !isOlderTable && { mayShorten: true }),
     }
   },
 })
 
 /** Below version 11, a member would report the pause of this lock as that of a prefix, and could not resume it. */
-function checkScopeVersion(scope: NameScope, { backend }: Call): void {
-  if (!needsExactForm(scope) || backend.reads.hasVersion(since.exactPauses)) return
-  const versions = `exact needs cluster version ${since.exactPauses}, and this cluster has ${clusterVersion(backend.node)}`
+function checkScopeVersion(scope: NameScope, { backend: { node }, isPastBarrier }: Call): NeedsBarrier | null {
+  if (!needsExactForm(scope) || clusterVersion(node) >= since.exactPauses) return null
+  if (!isPastBarrier) return requestBarrier(node)
+  const versions = `exact needs cluster version ${since.exactPauses}, and this cluster has ${clusterVersion(node)}`
   throw new InvalidRequest('exact', `${versions}: upgrade every node, then finalize the upgrade`)
 }
 
@@ -70,8 +76,7 @@ export const resume = operation({
   responses: { ok: api.ResumeResponse },
   command: (call) => {
     const scope = resumedScope(call.query)
-    checkScopeVersion(scope, call)
-    return { kind: 'resume', ...scope }
+    return checkScopeVersion(scope, call) ?? { kind: 'resume', ...scope }
   },
 })
 

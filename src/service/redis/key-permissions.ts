@@ -47,7 +47,7 @@ export function keyAuth(
   return new AuthContext(authorizer, caller, operations[access], keysInput(locks))
 }
 
-/** Returns the first denial for these steps, or null. Throws if it needs the read barrier. */
+/** Returns the first denial for these steps, or null. */
 export function keyDenial(authorizer: Authorizer, caller: Caller, steps: readonly KeyStep[]): KeyDenial | null {
   if (authorizer.access === null) return null
   for (const access of new Set(steps.map(accessOf))) {

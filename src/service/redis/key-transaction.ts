@@ -22,6 +22,8 @@ import type { RedisSupport } from '../../node/redis/redis-support.ts'
 import type { Meter, ResultCode } from '../../telemetry/metrics.ts'
 import { Admission, poolsOf } from '../auth/admission.ts'
 import type { AuthContext, Caller } from '../auth/authorizer.ts'
+import { checkServedVersion, needsBarrier } from '../core/barrier.ts'
+import type { NeedsBarrier } from '../core/barrier.ts'
 import { keyAuth, keyDenial, keysInput, maySeeValue, mayTouch, priorityOfSteps, readDenial } from './key-permissions.ts'
 import type { KeyDenial } from './key-permissions.ts'
 import type { CallPool } from '../auth/quotas.ts'
@@ -113,6 +115,9 @@ interface Write {
   readonly auth: AuthContext
 }
 
+/** The table may lag. Like every run that fails on such a table, this one is repeated after a read round. */
+const outdatedRun = failedRun<never>(needsBarrier, null)
+
 const conflictsMax = 8
 /** For each identity. Where quotas are enforced, the quota of calls is reached first. */
 const waitingMax = 10_000
@@ -163,7 +168,7 @@ export class KeyTransaction<T> implements Writer {
     backend.authorizer.identities?.refresh()
     const auth = keyAuth(backend.authorizer, this.#request.caller, 'begin', noKeys)
     if (!this.#isFresh && backend.authorizer.mustConfirm(auth)) return this.#awaitReadRound(auth)
-    const run = this.#isFresh ? backend.reads.pastBarrier(() => this.#run(replica, auth)) : this.#run(replica, auth)
+    const run = this.#run(replica, auth)
     const { write } = run
     this.#priority = write === null ? 'ordinary' : priorityOfSteps(write.keys)
     if (write === null) this.#leaveQueues()
@@ -191,12 +196,13 @@ export class KeyTransaction<T> implements Writer {
   }
 
   #run({ table }: ServedReplica, auth: AuthContext): Run<T> {
-    const { authorizer } = this.#context.backend
+    const { authorizer, node } = this.#context.backend
     const { caller, watched = [] } = this.#request
     try {
+      if (authorizer.checkTable(auth, this.#isFresh) === needsBarrier) return outdatedRun
       const problem = auth.denial()
       if (problem !== null && authorizer.isEnforced) return failedRun(new ProblemError(problem), { auth, problem })
-      this.#context.backend.reads.requireServedVersion()
+      if (checkServedVersion(node, this.#isFresh) === needsBarrier) return outdatedRun
       let unreadable: KeyDenial | null = null
       const draft = new KeyDraft(table, {
         denialToTouch: (lock) => {
@@ -216,11 +222,11 @@ export class KeyTransaction<T> implements Writer {
       const denial = unreadable ?? keyDenial(authorizer, caller, steps)
       if (denial !== null && authorizer.isEnforced) return failedRun(new ProblemError(denial.problem), denial)
       const write = result.kind === 'done' ? this.#writeOf(steps) : null
+      if (write === needsBarrier) return outdatedRun
       const foreign = write && ownerDenial(table, write)
       if (foreign !== null) return failedRun(new ProblemError(notOwner), foreign)
       return { result, write, denial, hasReadTime: draft.hasReadTime }
     } catch (error) {
-      // This includes the request for a read barrier, which a failed run gets in any case.
       return failedRun(error, null)
     }
   }
@@ -236,7 +242,7 @@ export class KeyTransaction<T> implements Writer {
     }
   }
 
-  #writeOf(keys: readonly KeyStep[]): Write | null {
+  #writeOf(keys: readonly KeyStep[]): Write | NeedsBarrier | null {
     const locks = keys.filter(({ change }) => change !== null).map(({ lock }) => lock)
     if (locks.length === 0) return null
     checkChanges(keys, this.#context.requiresTtl)
@@ -244,7 +250,8 @@ export class KeyTransaction<T> implements Writer {
     const auth = keyAuth(this.#context.backend.authorizer, caller, 'store', locks)
     const isOwnerUsed = keys.some(({ change }) => change?.kind === 'create')
     const label = isOwnerUsed ? (owner?.slice(0, limits.labelMax) ?? null) : null
-    return { command: auth.attachActor({ kind: 'changeLocks', keys, owner: label }), keys, locks, auth }
+    const command = auth.attachActor({ kind: 'changeLocks', keys, owner: label }, this.#isFresh)
+    return command === needsBarrier ? needsBarrier : { command, keys, locks, auth }
   }
 
   #awaitReadRound(auth: AuthContext): void {
@@ -349,7 +356,7 @@ export class KeyTransaction<T> implements Writer {
         this.#hasMetRevocation = true
         return this.wake()
       }
-      this.#reject(problemOf(outcome, { auth, backend, ...keysInput(locks) }))
+      this.#reject(problemOf(outcome, { auth, backend, isPastBarrier: true, ...keysInput(locks) }))
     })
   }
 
