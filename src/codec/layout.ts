@@ -163,12 +163,8 @@ export function enumAsNumber<Value extends string>(numbers: Readonly<Record<Valu
 
 /** Encodes an enum value as a string. */
 export function enumAsText<Value extends string>(values: readonly Value[]): Field<Value> {
-  return {
-    take: (reader) => {
-      const text = reader.text(64)
-      return values.find((value) => value === text) ?? unknownEnumValue()
-    },
-  }
+  const byText = new Map<string, Value>(values.map((value) => [value, value]))
+  return { take: (reader) => byText.get(reader.text(64)) ?? unknownEnumValue() }
 }
 
 function unknownEnumValue(): never {

@@ -87,10 +87,10 @@ export function endGrant(
     mayCoolDown = endedBy !== 'unclaimed',
     isTaken = isClosedByOther(grant),
     outcome = null,
-    ...given
+    reason: givenReason,
   }: EndGrantOptions = {},
 ): void {
-  const reason = given.reason ?? reasonOf(grant, endedBy)
+  const reason = givenReason ?? reasonOf(grant, endedBy)
   const token = tokenOf(grant)
   const lock = grant.lock
   removeHolder(grant)
@@ -137,17 +137,14 @@ export function isTakenBy(by: Actor | undefined, { options: { identity } }: Requ
 function recordRelease(state: LockState, grant: Request, token: Token): void {
   const bucket = bucketNumber(state.time)
   const lock = grant.lock.name
-  const key = keyOf(grant)
   addTokenTombstone(state.tombstones, bucket, token, lock)
   if (state.version < since.releaseBlocks) {
     trackTombstone(state, { kind: 'releasedToken', bucket, token, lock })
-    return recordTombstone(state, key, { how: 'released', token }, null)
+    return recordTombstone(state, keyOf(grant), { how: 'released', token }, null)
   }
   chargeTombstone(state, grant.options.identity, lock)
-  trackBlock(
-    state,
-    appendRelease(state.tombstones, bucket, { token, lock, session: key.session, requestId: key.requestId }),
-  )
+  const release = { token, lock, session: grant.session?.id ?? null, requestId: grant.id }
+  trackBlock(state, appendRelease(state.tombstones, bucket, release))
 }
 
 /** The tombstone counts toward the quota of `identity`. */
