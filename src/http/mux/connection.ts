@@ -61,8 +61,8 @@ interface Line {
   readonly id: number
   readonly method: string
   readonly path: string
-  readonly body: unknown
-  readonly cluster: unknown
+  readonly body?: unknown
+  readonly cluster?: unknown
 }
 
 export class MuxConnection implements ResponseChannel, HintedConnection {
@@ -143,7 +143,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   }
 
   queued(responder: MuxResponder): void {
-    if (this.#open.get(responder.call.id) === responder) this.#deactivate(responder)
+    if (this.#open.get(responder.id) === responder) this.#deactivate(responder)
   }
 
   get isFull(): boolean {
@@ -155,11 +155,11 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     return this.#socket.writableLength >= outMax
   }
 
-  sendEvents({ call }: MuxResponder, events: Uint8Array): void {
+  sendEvents({ id }: MuxResponder, events: Uint8Array): void {
     if (!this.isOpen) return
     const socket = this.#socket
     socket.cork()
-    for (const part of [`{"id":${call.id},"events":`, events, '}\n']) socket.write(part)
+    for (const part of [`{"id":${id},"events":`, events, '}\n']) socket.write(part)
     socket.uncork()
     this.#countUnsent()
   }
@@ -276,17 +276,19 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     const found = findRoute(line.method, line.path)
     if (!this.isOpen && (found === null || !isRelease(found.route.operation))) return true
     const isUrgent = found !== null && treatmentOf(found.route.operation).isUrgent
-    if (this.#service.slice.mayStart(isUrgent)) {
-      this.#start(text, line, found)
-      return true
-    }
+    const mayStart = this.#service.slice.mayStart(isUrgent)
+    if (mayStart) this.#start(text, line, found)
+    else this.#awaitSlice(isUrgent)
+    return mayStart
+  }
+
+  #awaitSlice(isUrgent: boolean): void {
     this.#turn = 'waiting'
     this.#service.slice.wait(isUrgent, (isOverdue) => {
       this.#turn = isOverdue && this.isOpen ? 'overdue' : null
       this.#resume()
       if (this.#turn === 'overdue') this.#turn = null
     })
-    return false
   }
 
   #cancel(id: number): void {
@@ -323,15 +325,15 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   }
 
   #forget(responder: MuxResponder): void {
-    this.#open.delete(responder.call.id)
+    this.#open.delete(responder.id)
     this.#stalled.delete(responder)
     if (!responder.isQueued) this.#deactivate(responder)
   }
 
-  #deactivate({ call }: MuxResponder): void {
+  #deactivate({ bytes }: MuxResponder): void {
     const hadCapacity = this.#hasCapacity
     this.#active--
-    this.#activeBytes -= call.bytes
+    this.#activeBytes -= bytes
     // Deferred, because this can run in the middle of the node's turn or of `#work`.
     if (!hadCapacity && this.#hasCapacity) setImmediate(() => this.#resume())
   }
@@ -401,12 +403,17 @@ function readLine(text: string): Line | number {
     throw new ProtocolError('a line is not JSON')
   }
   if (!isObject(value)) throw new ProtocolError('a line is not a JSON object')
-  const { id, method, path, body, cluster, cancel } = value
+  const { cancel } = value
   if (isId(cancel)) return cancel
+  checkCall(value)
+  return value
+}
+
+function checkCall(value: Partial<Record<keyof Line, unknown>>): asserts value is Line {
+  const { id, method, path } = value
   if (!isId(id)) throw new ProtocolError('a call has no valid id: it must be a non-negative integer')
   if (typeof method !== 'string' || typeof path !== 'string')
     throw new ProtocolError(`call ${id} has no method or path`)
-  return { id, method, path, body, cluster }
 }
 
 /** `text` is the line as it was sent. Throws InvalidRequest. */

@@ -35,16 +35,20 @@ interface MuxCall {
 }
 
 export class MuxResponder implements Responder {
-  readonly call: MuxCall
+  readonly id: number
+  readonly bytes: number
   isQueued = false
   hasFailed = false
   readonly #channel: ResponseChannel
+  readonly #responses: Operation['responses']
   #isDone = false
   #gone: (() => void) | null = null
 
-  constructor(channel: ResponseChannel, call: MuxCall) {
+  constructor(channel: ResponseChannel, { id, bytes, responses }: MuxCall) {
+    this.id = id
+    this.bytes = bytes
     this.#channel = channel
-    this.call = call
+    this.#responses = responses
   }
 
   get isOpen(): boolean {
@@ -77,7 +81,7 @@ export class MuxResponder implements Responder {
       return this.#write(status, `${retry},"body":${JSON.stringify(problemBody(result.problem))}`, index)
     }
     if (result.status === 'empty') return this.#write(statusCodes.empty, '', index)
-    const schema = this.call.responses[result.status]
+    const schema = this.#responses[result.status]
     assert(schema !== undefined, 'an operation declares a schema for each of its statuses')
     this.#write(statusCodes[result.status], `,"body":${this.#channel.serialize(schema, result.body)}`, index)
   }
@@ -111,6 +115,6 @@ export class MuxResponder implements Responder {
     if (this.#isDone) return
     this.#isDone = true
     const at = index ?? this.#channel.appliedIndex
-    this.#channel.responded(this, `{"id":${this.call.id},"status":${status},"index":${at}${fields}}\n`)
+    this.#channel.responded(this, `{"id":${this.id},"status":${status},"index":${at}${fields}}\n`)
   }
 }

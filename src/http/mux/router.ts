@@ -20,6 +20,8 @@ const multiplexed = routes
     pattern: new RegExp(`^${route.path.replaceAll(/:\w+/g, '([^/?#]*)')}(?:\\?(.*))?$`, 's'),
   }))
 
+const noQuery = Object.freeze({})
+
 /** Null if the path is unknown, is not percent-encoded UTF-8, or names an operation that is not multiplexed. */
 export function findRoute(method: string, path: string): MatchedRoute | null {
   const queryAt = path.indexOf('?')
@@ -36,7 +38,7 @@ export function findRoute(method: string, path: string): MatchedRoute | null {
       return null
     }
     const query = match[group]
-    return { route, params, query: query === undefined ? {} : parse(query, '&', '=', { maxKeys: 0 }) }
+    return { route, params, query: query === undefined ? noQuery : parse(query, '&', '=', { maxKeys: 0 }) }
   }
   return null
 }
