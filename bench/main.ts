@@ -11,7 +11,7 @@
 //   --from FILE          show saved results instead of measuring
 //   --saved              with publish, use the results of its last run instead of measuring
 //   --build DIR          also measure the built checkout in DIR (publish and its sections, redis, waiting,
-//                        allocations, functions, eviction, everyday, throughput, restart); repeatable
+//                        allocations, functions, eviction, everyday, throughput, restart, partitions, schedules); repeatable
 //
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -43,7 +43,7 @@ import { measureRestarts } from './restart.ts'
 import { measureSessions } from './sessions.ts'
 import type { Settings } from './settings.ts'
 import { judgeSoak, measureSoak } from './soak/soak.ts'
-import { measureStartup } from './startup.ts'
+import { measureSchedules, measureStartup } from './startup.ts'
 import { tableOf } from './table.ts'
 import { measureWaiting } from './waiting.ts'
 import { newestClusterVersion } from '../src/lockfsm/state/version.ts'
@@ -131,6 +131,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     defaults: { rounds: 15, trials: 3 },
     present: printTable('Measurement', 'System'),
   },
+  schedules: {
+    measure: measureSchedules,
+    about: 'how long registering 1,000 schedules blocks the event loop; --only UTC or Berlin',
+    present: printTable('Schedules', 'System'),
+  },
   everyday: {
     measure: measureEveryday,
     about: 'a quiet cluster, a restart, one caller and plain HTTP, beside --build; --only quiet, restart or load',
@@ -150,7 +155,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   sessions: { measure: measureSessions, about: 'idle sessions, each renewed separately; --sessions N' },
   listeners: { measure: measureListeners, about: 'the effect of 1,000 event listeners on throughput' },
-  partitions: { measure: measurePartitions, about: 'how soon 1,000 partitions on 50 workers settle after a change' },
+  partitions: {
+    measure: measurePartitions,
+    about: "the cost of starting and changing a group of partitions; --only Node.js, heartbeat or '2000 partitions'",
+    present: printTable('Group', 'Change', 'System'),
+  },
   million: {
     measure: measureMillion,
     about: 'a million held locks; --locks N, --sessions N, --only held, member or cost',

@@ -1,6 +1,10 @@
-// Measures how long a new process takes to lock: the wall time of `holdfast run x -- true` beside `etcdctl lock x true`,
-// and the time in a Node.js program from importing `holdfast/client` to its first grant. The lock is free, and the
-// cluster has three local nodes. In each round the programs take turns, and each counts the median of its runs.
+// Measures what a new process spends on its start. The cluster has three local nodes. In each round the programs take turns.
+//
+// `startup` times `holdfast run x -- true` beside `etcdctl lock x true`, and a Node.js program from importing
+// `holdfast/client` to its first grant. The lock is free. A round counts the median time of its runs, and their mean CPU
+// time. That omits the watchdog of `holdfast run`, a second Node.js process which exits after it.
+//
+// `schedules` registers 1,000 daily schedules in one loop, and watches the event loop while they start.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -12,7 +16,7 @@ import { BenchCluster } from './cluster.ts'
 import { etcd, EtcdCluster } from './peers/etcd.ts'
 import { installMissing } from './peers/packages.ts'
 import { Servers } from './peers/servers.ts'
-import type { Collector } from './report.ts'
+import type { Collector, Figures } from './report.ts'
 import type { Settings } from './settings.ts'
 import { median } from './statistics.ts'
 
@@ -23,10 +27,19 @@ interface Program {
   readonly timesItself?: true
 }
 
+interface Run {
+  readonly output: string
+  readonly wallMs: number
+  /** In steps of 10 ms, so only a mean is precise. */
+  readonly cpuMs: number
+}
+
 const etcdctl = { ...etcd, name: 'etcdctl', needs: { package: 'etcd-client', file: '/usr/bin/etcdctl' } }
 const emptyProgram: Program = { load: '`node -e 0`, Node.js', command: [process.execPath, '-e', '0'] }
 /** The watchdog of `holdfast run` exits just after it, and must not slow the next program. */
 const pauseSeconds = 0.02
+/** `holdfast run` looks for the leftovers of its command among all processes. */
+const idleProcessCount = 1000
 
 const application = `const began = performance.now()
 const { LockClient } = await import('holdfast/client')
@@ -37,59 +50,146 @@ await lock.release()
 await client.close()
 `
 
+/** A turn counts with its CPU time if that is shorter, so that a busy machine does not extend it. */
+const scheduler = `import { LockClient } from 'holdfast/client'
+const { timeZone, expressions } = JSON.parse(process.argv[2])
+const client = new LockClient()
+const read = () => ({ wall: performance.now(), cpu: (process.cpuUsage().user + process.cpuUsage().system) / 1000 })
+const turns = []
+const began = read()
+let last = began
+const endTurn = () => {
+  const now = read()
+  turns.push(Math.min(now.wall - last.wall, now.cpu - last.cpu))
+  last = now
+}
+for (let job = 0; job < 1000; job++) {
+  const minute = job % expressions
+  const cron = [minute % 60, Math.floor(minute / 60), '* * *'].join(' ')
+  client.schedule([timeZone, expressions, job].join('/'), { cron, timeZone }, () => {})
+}
+setImmediate(endTurn)
+setInterval(endTurn, 1).unref()
+await new Promise((resolve) => setTimeout(resolve, 5000))
+console.log(JSON.stringify({
+  'first turn': [turns[0], 'ms'],
+  'longest later turn': [Math.max(...turns.slice(1)), 'ms'],
+  CPU: [last.cpu - began.cpu, 'ms'],
+  heap: [process.memoryUsage().heapUsed / 2 ** 20, 'MiB'],
+}))
+await client.close()
+`
+
 export async function measureStartup(settings: Settings, collector: Collector): Promise<void> {
-  const { builds, rounds, trials, isWanted } = settings
+  const { builds, isWanted } = settings
   const hasEtcd = isWanted('etcdctl') && installMissing([etcd, etcdctl]).length === 2
   // All builds call the same cluster, so that only the caller differs.
   await using cluster = await BenchCluster.start(3)
   await using etcdCluster = hasEtcd ? await EtcdCluster.start() : null
   await using scratch = new Servers()
-  // Variables such as NODE_EXTRA_CA_CERTS slow the start of Node.js itself, which would hide the differences.
-  const env = {
-    PATH: process.env['PATH'],
-    HOLDFAST_ENDPOINTS: cluster.nodes.map(({ http }) => `http://${http.host}:${http.port}`).join(),
-    ETCDCTL_ENDPOINTS: etcdCluster?.urls.join(),
-  }
+  const env = { ...environmentFor(cluster), ETCDCTL_ENDPOINTS: etcdCluster?.urls.join() }
   const etcdLock: Program = { load: '`etcdctl lock x true`, etcd', command: [etcdctl.needs.file, 'lock', 'x', 'true'] }
-  const groups = [
-    [...builds.map(commandOf), ...(hasEtcd ? [etcdLock] : []), emptyProgram],
-    builds.map((build, at) => applicationOf(build, join(scratch.directory, String(at)))),
-  ].map((group) => group.filter(({ load }) => isWanted(load)))
-  // The first run fills the file system's cache and writes the code cache, and is not counted.
-  for (const program of groups.flat()) await timeMs(program, env)
-  for (let round = 0; round < rounds; round++)
-    for (const group of groups) {
-      const runs = group.map((program) => ({ program, timesMs: new Array<number>() }))
-      for (let trial = 0; trial < trials; trial++)
-        for (const { program, timesMs } of (round + trial) % 2 === 0 ? runs : runs.toReversed())
-          timesMs.push(await timeMs(program, env))
-      const results = runs.map(({ program, timesMs }) => ({
-        load: program.load,
-        figures: { time: [median(timesMs), 'ms'] as const },
+  const commands = builds.map((build) => commandOf(build, '`holdfast run x -- true`'))
+  const applications = builds.map((build, at): Program => ({
+    load: `From \`import\` to the first grant, ${build.name}`,
+    command: [process.execPath, install(application, { build, project: join(scratch.directory, String(at)) })],
+    timesItself: true,
+  }))
+  const comparison = { env, settings, collector }
+  await compare([...commands, ...(hasEtcd ? [etcdLock] : []), emptyProgram], comparison)
+  await compare(applications, comparison)
+  await using _ = await startIdleProcesses()
+  const crowded = builds.map((build) => commandOf(build, `\`holdfast run\` beside ${idleProcessCount} processes`))
+  await compare(crowded, comparison)
+}
+
+export async function measureSchedules({ builds, rounds, isWanted }: Settings, collector: Collector): Promise<void> {
+  await using cluster = await BenchCluster.start(3)
+  await using scratch = new Servers()
+  const env = environmentFor(cluster)
+  const files = builds.map((build, at) => ({
+    build,
+    file: install(scheduler, { build, project: join(scratch.directory, String(at)) }),
+  }))
+  for (const timeZone of ['UTC', 'Europe/Berlin'])
+    for (const expressions of [120, 1000]) {
+      const programs = files.map(({ build, file }): Program => ({
+        load: `${expressions} expressions in ${timeZone}, ${build.name}`,
+        command: [process.execPath, file, JSON.stringify({ timeZone, expressions })],
       }))
-      collector.addRound(results, { figure: 'time', baseline: builds[1]?.name ?? 'Node.js' })
+      const wanted = programs.filter(({ load }) => isWanted(load))
+      // The first run creates the jobs, and is not counted.
+      for (const program of wanted.slice(0, 1)) await run(program, env)
+      for (let round = 0; round < rounds; round++)
+        for (const program of round % 2 === 0 ? wanted : wanted.toReversed())
+          collector.add(program.load, JSON.parse((await run(program, env)).output))
     }
 }
 
+/** Variables such as NODE_EXTRA_CA_CERTS slow the start of Node.js itself, which would hide the differences. */
+function environmentFor({ nodes }: BenchCluster): NodeJS.ProcessEnv {
+  const endpoints = nodes.map(({ http }) => `http://${http.host}:${http.port}`)
+  return { PATH: process.env['PATH'], HOLDFAST_ENDPOINTS: endpoints.join() }
+}
+
+async function compare(
+  programs: readonly Program[],
+  { env, settings, collector }: { env: NodeJS.ProcessEnv; settings: Settings; collector: Collector },
+): Promise<void> {
+  const { builds, rounds, trials, isWanted } = settings
+  const wanted = programs.filter(({ load }) => isWanted(load))
+  // The first run fills the file system's cache and writes the code cache, and is not counted.
+  for (const program of wanted) await run(program, env)
+  for (let round = 0; round < rounds; round++) {
+    const samples = wanted.map((program) => ({ program, runs: new Array<Run>() }))
+    for (let trial = 0; trial < trials; trial++)
+      for (const { program, runs } of (round + trial) % 2 === 0 ? samples : samples.toReversed())
+        runs.push(await run(program, env))
+    const results = samples.map(({ program, runs }) => ({ load: program.load, figures: figuresOf(program, runs) }))
+    collector.addRound(results, { figure: 'time', baseline: builds[1]?.name ?? 'Node.js' })
+  }
+}
+
+function figuresOf({ timesItself }: Program, runs: readonly Run[]): Figures {
+  return {
+    time: [median(runs.map(({ output, wallMs }) => (timesItself ? Number(output) : wallMs))), 'ms'],
+    CPU: [runs.reduce((sum, { cpuMs }) => sum + cpuMs, 0) / runs.length, 'ms'],
+  }
+}
+
 /** Runs the file that a package manager would install as `holdfast`. */
-function commandOf({ name, directory }: Build): Program {
+function commandOf({ name, directory }: Build, measurement: string): Program {
   const { bin } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
   return {
-    load: `\`holdfast run x -- true\`, ${name}`,
+    load: `${measurement}, ${name}`,
     command: [process.execPath, join(directory, bin.holdfast), 'run', 'x', '--', 'true'],
   }
 }
 
-/** Creates a project in `project` that depends on the build. */
-function applicationOf({ name, directory }: Build, project: string): Program {
+/** Creates a project that depends on the build, and returns the path of its program. */
+function install(source: string, { build, project }: { build: Build; project: string }): string {
   mkdirSync(join(project, 'node_modules'), { recursive: true })
-  symlinkSync(directory, join(project, 'node_modules/holdfast'))
+  symlinkSync(build.directory, join(project, 'node_modules/holdfast'))
   const file = join(project, 'application.mjs')
-  writeFileSync(file, application)
-  return { load: `From \`import\` to the first grant, ${name}`, command: [process.execPath, file], timesItself: true }
+  writeFileSync(file, source)
+  return file
 }
 
-async function timeMs({ load, command, timesItself }: Program, env: NodeJS.ProcessEnv): Promise<number> {
+/** Each process waits for the end of one input, so none outlives the benchmark. */
+async function startIdleProcesses(): Promise<AsyncDisposable> {
+  const script = `exec 3<&0; for each in $(seq ${idleProcessCount}); do read line <&3 & done; echo started; wait`
+  const shell = spawn('sh', ['-c', script], { stdio: ['pipe', 'pipe', 'inherit'] })
+  await once(shell.stdout, 'data')
+  return {
+    [Symbol.asyncDispose]: async () => {
+      shell.stdin.end()
+      await once(shell, 'exit')
+    },
+  }
+}
+
+async function run({ load, command }: Program, env: NodeJS.ProcessEnv): Promise<Run> {
+  const cpuBeforeMs = cpuMsOfExitedChildren()
   const began = performance.now()
   const child = spawn(command[0], command.slice(1), { env, stdio: ['ignore', 'pipe', 'inherit'] })
   const output = text(child.stdout)
@@ -97,5 +197,14 @@ async function timeMs({ load, command, timesItself }: Program, env: NodeJS.Proce
   const wallMs = performance.now() - began
   if (exitCode !== 0) throw new Error(`${load} failed with exit code ${String(exitCode)}`)
   await seconds(pauseSeconds)
-  return timesItself ? Number(await output) : wallMs
+  return { output: await output, wallMs, cpuMs: cpuMsOfExitedChildren() - cpuBeforeMs }
+}
+
+function cpuMsOfExitedChildren(): number {
+  const [user, system] = readFileSync('/proc/self/stat', 'utf8')
+    .replace(/^.*\) /, '')
+    .split(' ')
+    .slice(13)
+  const msPerTick = 10
+  return (Number(user) + Number(system)) * msPerTick
 }
