@@ -25,6 +25,8 @@ import type { Workload } from './workload.ts'
 /** How long events may stay away when they are due, before that is reported. It outlasts a change of node. */
 const eventDelayMaxMs = 20_000
 const publishBackoff = { firstMs: 100, maxMs: 5000 }
+/** How long a new member of an idle group waits for the workers that are joining with it. */
+const gatheringMaxMs = 2000
 
 export interface MembershipDeps {
   readonly context: ClientContext
@@ -51,6 +53,11 @@ export class Membership {
   #member = newMember
   #eventsDue: Timer | null = null
   #nextStep: Timer | null = null
+  #lastStepAt = -Infinity
+  /** Whether a change waits for the next step. */
+  #isOutdated = false
+  /** When the member stops waiting for other new members. Null once it has. */
+  #gatheringEndsAt: number | null = Infinity
   #isDissentReported = false
 
   constructor(deps: MembershipDeps, session: HeldSession) {
@@ -77,6 +84,7 @@ export class Membership {
       // The lock is this session's own, so only a pause or a quarantine of the group makes it wait.
       this.#lock = await session.take(name, { signal, metadata, maxHoldMs: 0, lockDelayMs: 0, waitMs: Infinity })
       this.#published = metadata
+      this.#gatheringEndsAt = this.#now() + gatheringMaxMs
     } catch (error) {
       this.#ending.stop()
       throw error
@@ -115,25 +123,45 @@ export class Membership {
   get isSettled(): boolean {
     const own = this.state.memberOf(this.session.id)
     const isCurrent = own !== undefined && isDeepStrictEqual(own, { ...own, ...this.#record() })
-    return isCurrent && own.status !== 'joining' && !this.#ending.aborted && this.claims.isSettled
+    const isWaiting = this.#isOutdated || this.#gatheringEndsAt !== null
+    return isCurrent && own.status !== 'joining' && !isWaiting && !this.#ending.aborted && this.claims.isSettled
   }
 
   /** Acts on the group's state, the worker's list and its health. Call it whenever one of them has changed. */
   update(): void {
     const { state, session } = this
+    this.#isOutdated = false
     const own = state.memberOf(session.id)
     if (this.#lock === null || own === undefined || !state.isSynced || this.#ending.aborted) return
-    const { environment } = this.#deps.context
     const facts = this.#facts()
-    const now = Math.floor(environment.clock.now().monotonicMs)
+    const now = this.#now()
     const allowsMove = (lock: string): boolean => this.#pauses.allowsMove(lock)
     const step = stepMember(this.#member, facts, { state, own, now, ttlMs: session.ttlMs, allowsMove })
     this.#member = step.member
-    this.#nextStep?.cancel()
-    this.#nextStep = step.wakeAt === Infinity ? null : environment.setTimer(step.wakeAt - now, () => this.update())
+    this.#lastStepAt = now
+    if (now >= (this.#gatheringEndsAt ?? Infinity) || !isGathering(state)) this.#gatheringEndsAt = null
+    this.#updateIn(Math.min(step.wakeAt, this.#gatheringEndsAt ?? Infinity) - now)
     void this.#publish(this.#lock)
-    this.claims.follow(facts.group, step.assigned)
+    if (this.#gatheringEndsAt === null) this.claims.follow(facts.group, step.assigned)
     this.#reportDissent(facts.group)
+  }
+
+  /** Like `update`, but it combines the changes that follow a step closely. */
+  updateSoon(): void {
+    if (this.#isOutdated || this.#ending.aborted) return
+    const delayMs = this.#lastStepAt + stepIntervalMs(this.#deps.group()) - this.#now()
+    if (delayMs <= 0) return this.update()
+    this.#isOutdated = true
+    this.#updateIn(delayMs)
+  }
+
+  #updateIn(delayMs: number): void {
+    this.#nextStep?.cancel()
+    this.#nextStep = delayMs === Infinity ? null : this.#deps.context.environment.setTimer(delayMs, () => this.update())
+  }
+
+  #now(): number {
+    return Math.floor(this.#deps.context.environment.clock.now().monotonicMs)
   }
 
   async #follow(onSynced: () => void): Promise<void> {
@@ -149,7 +177,7 @@ export class Membership {
         this.#eventsDue?.cancel()
         this.#eventsDue = null
         onSynced()
-        this.update()
+        this.updateSoon()
       }
     } finally {
       this.#eventsDue?.cancel()
@@ -209,4 +237,20 @@ export class Membership {
     this.#isDissentReported = message !== null
     if (message !== null && !wasReported) this.#deps.context.options.onTrouble({ kind: 'partitions_differ', message })
   }
+}
+
+/**
+ * The least time between two steps. Each step plans all partitions, and each partition that starts or moves causes
+ * events, so a step for every event would take time that grows with the square of the list.
+ */
+function stepIntervalMs({ names }: Group): number {
+  return Math.min(200, 5 * Math.floor(names.length / 100))
+}
+
+/**
+ * Whether workers are joining a group in which nothing runs. The first of them would otherwise start all partitions, and
+ * hand most of them over a moment later. In a running group, a member that waited would leave its share idle.
+ */
+function isGathering({ members, holders }: GroupState): boolean {
+  return holders.size === 0 && members.some(({ status }) => status === 'joining')
 }

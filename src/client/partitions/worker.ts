@@ -50,7 +50,7 @@ export class RunningWorker implements PartitionWorker {
       work,
       policy: retryPolicyOf(options),
       report: this.#report,
-      onChange: () => this.#membership?.update(),
+      onChange: () => this.#membership?.updateSoon(),
     })
     this.#ended = this.#run()
   }

@@ -28,6 +28,21 @@ t.test('a fourth worker takes three of twelve partitions, and only those move ag
   t.same([errors, troubles], [[], []])
 })
 
+t.test('workers that start together start each partition once, and a large group survives a crash', async (t) => {
+  const { cluster, log, join } = await groupOf(t)
+  const crashing = join('a', 200)
+  const others: PartitionWorker[] = []
+  for (const owner of ['b', 'c', 'd', 'e']) {
+    await cluster.advance(3)
+    others.push(join(owner, 200))
+  }
+  await cluster.untilBalanced([crashing, ...others])
+  t.same([log.length, sizesOf(others)], [200, [40, 40, 40, 40]])
+  cluster.crash(crashing.client)
+  await cluster.advance(3500)
+  t.same([log.length, sizesOf(others)], [240, [50, 50, 50, 50]])
+})
+
 t.test('a partition is an ordinary lock, and the order of a list does not matter', async (t) => {
   const { cluster, troubles, join } = await groupOf(t)
   const client = cluster.client()
