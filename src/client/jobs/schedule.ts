@@ -42,7 +42,8 @@ import { Drain } from './drain.ts'
 import { readHistory } from './history.ts'
 import { runOnce } from './once.ts'
 import { ScheduleRegistry } from './schedule-registry.ts'
-import { createStoredParser, expressionOf, inTimeZone, timetableOf } from './timetable.ts'
+import { StartQueue } from './start-queue.ts'
+import { createStoredParser, expressionOf, inTimeZone, SharedTimetables, timetableOf } from './timetable.ts'
 
 export interface ScheduleRequest {
   readonly name: string
@@ -64,7 +65,14 @@ const timesPerTurn = 20
 /** The longest delay of a Node.js timer, with a margin. */
 const timerMaxMs = 2 ** 30
 
-const registries = new WeakMap<ClientContext, ScheduleRegistry<RunningSchedule>>()
+/** What the schedules of one client share. */
+interface Scheduling {
+  readonly registry: ScheduleRegistry<RunningSchedule>
+  readonly timetables: SharedTimetables
+  readonly starts: StartQueue
+}
+
+const schedulings = new WeakMap<ClientContext, Scheduling>()
 
 /** This scheduler's request for a run. It ends with its work, or when the work loses its lock. */
 interface Attempt {
@@ -87,7 +95,8 @@ export class RunningSchedule implements Schedule {
   /** The next scheduled time after each key, computed ahead for the next decision. */
   readonly #precomputed = new Map<number, number>()
   #drain: Drain | null = null
-  #progress: Progress
+  /** The loop sets it first. */
+  #progress!: Progress
   #history: History | null = null
   /** The earliest due time that the cluster may have for the job, as far as this scheduler knows. */
   #announcedAt = Infinity
@@ -118,7 +127,8 @@ export class RunningSchedule implements Schedule {
     this.#job = request
     const startedAt = this.#now()
     const zoned = inTimeZone(when, options.timeZone)
-    const next = timetableOf(zoned, Math.max(0, startedAt - Math.ceil(catchUpMs ?? 0)))
+    const scheduling = RunningSchedule.#schedulingOf(context)
+    const next = timetableOf(zoned, Math.max(0, startedAt - Math.ceil(catchUpMs ?? 0)), scheduling.timetables)
     const timetable = (after: number): number | null => this.#precomputed.get(after) ?? next(after)
     const startOf = (planned: number): number => planned + jitterOf(timetable, name, { planned, jitterMs })
     this.#plan = {
@@ -130,11 +140,8 @@ export class RunningSchedule implements Schedule {
       catchUpMs,
       startDeadlineMs,
     }
-    this.#progress = initialProgress(this.#plan)
-    const registry = registries.get(context) ?? new ScheduleRegistry<RunningSchedule>((each) => !each.#isStopped())
-    registries.set(context, registry)
-    registry.add(this)
-    this.#loopEnded = this.#loop(registry)
+    scheduling.registry.add(this)
+    this.#loopEnded = this.#loop(scheduling)
   }
 
   get next(): Date | null {
@@ -176,7 +183,7 @@ export class RunningSchedule implements Schedule {
 
   /** Stops the client's own schedules of the job first, because they would announce its next run again. */
   static async retire(context: ClientContext, name: string, { signal, timeoutMs }: CallOptions): Promise<void> {
-    const own = registries.get(context)?.ofJob(name) ?? []
+    const own = schedulings.get(context)?.registry.ofJob(name) ?? []
     for (const schedule of own) schedule.#beginStop()
     await Promise.all(own.map((schedule) => schedule.#loopEnded))
     const { operations, scope } = context
@@ -185,8 +192,18 @@ export class RunningSchedule implements Schedule {
 
   /** The drains that a closing client must wait for. */
   static drainsOf(context: ClientContext): readonly Drain[] {
-    const schedules = registries.get(context)?.all() ?? []
+    const schedules = schedulings.get(context)?.registry.all() ?? []
     return schedules.flatMap((schedule) => (schedule.#drain?.hasEnded === false ? [schedule.#drain] : []))
+  }
+
+  static #schedulingOf(context: ClientContext): Scheduling {
+    const scheduling = schedulings.get(context) ?? {
+      registry: new ScheduleRegistry<RunningSchedule>((each) => !each.#isStopped()),
+      timetables: new SharedTimetables(),
+      starts: new StartQueue(context.environment),
+    }
+    schedulings.set(context, scheduling)
+    return scheduling
   }
 
   #upcoming(count: number): readonly Date[] {
@@ -208,7 +225,7 @@ export class RunningSchedule implements Schedule {
     this.#drain = new Drain(this.#context.environment, drained, drainMs)
   }
 
-  async #loop(registry: ScheduleRegistry<RunningSchedule>): Promise<void> {
+  async #loop({ registry, starts }: Scheduling): Promise<void> {
     const { resources, closing } = this.#context
     const { signal } = this.#job.options
     const stops = signal === undefined ? [closing] : [closing, signal]
@@ -217,6 +234,8 @@ export class RunningSchedule implements Schedule {
     const resource = { what: 'request', name: this.name, ttlMs: 0, end: () => this.#loopEnded } as const
     resources.add(resource)
     try {
+      await starts.awaitTurn(this.#stopping.signal)
+      this.#progress = initialProgress(this.#plan)
       for (let wakeAt = this.#plan.timetable(this.#now()) ?? Infinity; !this.#isStopped();) {
         this.#wakeUp = new Stopper()
         const history = await this.#read(wakeAt)

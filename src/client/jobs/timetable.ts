@@ -3,6 +3,7 @@ import { isSameExpression } from '../../base/schedule-expression.ts'
 import type { ScheduleExpression } from '../../base/schedule-expression.ts'
 import { parseCron } from '../../scheduling/jobs/cron.ts'
 import type { CronChecks } from '../../scheduling/jobs/cron.ts'
+import { latestTime } from '../../scheduling/jobs/periods.ts'
 import { announceable } from '../../scheduling/jobs/plan.ts'
 import { cached, runNameOf, whyUnusable } from '../../scheduling/jobs/timetable.ts'
 import type { Timetable } from '../../scheduling/jobs/timetable.ts'
@@ -31,15 +32,41 @@ export function inTimeZone(when: When, timeZone: string | undefined): When {
 }
 
 /** Throws `invalid_option` if `when` is malformed, never fires after `from`, or fires too often. */
-export function timetableOf(when: When, from: number): Timetable {
-  const next = typeof when === 'function' ? ofFunction(when) : cronTimetableOf(when)
+export function timetableOf(when: When, from: number, shared = new SharedTimetables()): Timetable {
+  const next = typeof when === 'function' ? cached(ofFunction(when)) : shared.of(expressionIn(when))
   const fault = whyUnusable(next, { from, isCron: typeof when !== 'function' })
   if (fault !== null) throw invalid('when', fault)
-  return cached(next)
+  // A scheduler also asks about the past, and a function that fails there must be rejected at once.
+  if (typeof when === 'function') latestTime(next, from)
+  return next
 }
 
 /** Throws `invalid_option`. */
 export function cronTimetableOf(when: Exclude<When, Function>): Timetable {
+  return parseCron(expressionIn(when), cronChecks)
+}
+
+/** Lets the schedules of one expression share its timetable, which takes up to 1 ms to build and check, and 160 KiB. */
+export class SharedTimetables {
+  readonly #inUse = new Map<string, WeakRef<Timetable>>()
+  readonly #unused = new FinalizationRegistry<string>((key) => {
+    if (this.#inUse.get(key)?.deref() === undefined) this.#inUse.delete(key)
+  })
+
+  /** Throws `invalid_option`. */
+  of(expression: ScheduleExpression): Timetable {
+    // The zone has not been checked yet, and may be any value.
+    const key = JSON.stringify([expression.cron, typeof expression.timeZone === 'string' && expression.timeZone])
+    const known = this.#inUse.get(key)?.deref()
+    if (known !== undefined) return known
+    const timetable = cached(cronTimetableOf(expression))
+    this.#inUse.set(key, new WeakRef(timetable))
+    this.#unused.register(timetable, key)
+    return timetable
+  }
+}
+
+function expressionIn(when: Exclude<When, Function>): ScheduleExpression {
   const given = typeof when === 'string' ? { cron: when, timeZone: 'UTC' } : { ...when }
   if (typeof given.cron !== 'string') throw mustBe('when', 'a cron expression, { cron, timeZone }, or a function', when)
   const unknown = Object.keys(given).find((key) => key !== 'cron' && key !== 'timeZone')
@@ -49,7 +76,7 @@ export function cronTimetableOf(when: Exclude<When, Function>): Timetable {
       : 'pass only cron and timeZone here'
     throw invalid(`when.${unknown}`, `there is no such option; ${advice}`)
   }
-  return parseCron(given, cronChecks)
+  return given
 }
 
 /** Returns the expression to announce for a valid `when`. */

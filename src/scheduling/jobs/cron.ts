@@ -30,7 +30,7 @@ export function parseCron(given: { readonly cron: string; readonly timeZone: str
   const cron = given.cron.trim()
   if (isInterval(cron)) {
     const timetable = parseInterval(cron, checks)
-    if (zone.resolvedOptions().timeZone !== 'UTC')
+    if (formatOf(zone).resolvedOptions().timeZone !== 'UTC')
       checks.ambiguous(
         'timeZone',
         `${JSON.stringify(cron)} counts from the Unix epoch, so the time zone ${given.timeZone} has no effect. ` +
@@ -44,17 +44,18 @@ export function parseCron(given: { readonly cron: string; readonly timeZone: str
   // skipped when daylight saving time starts and would run twice when it ends.
   const options = { fixedTimeRule: 'no-wildcard', sloppyRanges: true, domAndDow: needsBothDays(fields) } as const
   const nextIn = (timezone: string) => {
-    const pattern = parse(() => new Cron(cron, { timezone, ...options }), checks)
+    // Croner computes a time about ten times as fast with an offset as with a zone, but reads a single date differently.
+    const location = timezone === 'utc' && !cron.includes(':') ? { utcOffset: 0 } : { timezone }
+    const pattern = parse(() => new Cron(cron, { ...location, ...options }), checks)
     return (after: number) => pattern.nextRun(new Date(after))?.getTime() ?? null
   }
-  // Croner keeps a date format for each spelling of a zone's name.
-  const next = nextIn(given.timeZone.toLowerCase())
+  const next = nextIn(zone)
   checkDays(cron, fields, checks)
   // With fewer fields, the expression is a nickname such as `@daily`, or a single date.
   if (fields.length < 5) return next
   const { isFixedTime } = parse(() => new CronPattern(cron, undefined, options), checks)
   if (!matchesAnyDate(fields, options)) return () => null
-  if (!isFixedTime) return next
+  if (!isFixedTime || zone === 'utc') return next
   const nextLocal = nextIn('utc')
   return (after) => endOfLateGap(zone, nextLocal(after + offsetAt(zone, after))) ?? next(after)
 }
@@ -143,22 +144,27 @@ function checkDays(cron: string, fields: readonly string[], { invalid, ambiguous
 /** A format takes memory outside the heap, which the garbage collector is slow to free, so each zone has only one. */
 const zoneFormats = new Map<string, Intl.DateTimeFormat>()
 
-/** Returns a format that shows the zone's offset from UTC. */
-function zoneOf(timeZone: unknown, { invalid, mustBe, ambiguous }: CronChecks): Intl.DateTimeFormat {
+/** Returns the name of a valid zone in lowercase, because Croner keeps a date format for each spelling. */
+function zoneOf(timeZone: unknown, { invalid, mustBe, ambiguous }: CronChecks): string {
   const rule = "the name of a time zone, such as 'Europe/Berlin'"
   if (typeof timeZone !== 'string') throw mustBe('timeZone', rule, timeZone)
-  let zone: Intl.DateTimeFormat
+  const zone = timeZone.toLowerCase()
+  // The first format of a process takes 20 ms.
+  if (zone === 'utc') return zone
+  let format: Intl.DateTimeFormat
   try {
-    zone = formatOf(timeZone)
+    format = formatOf(zone)
   } catch {
     throw mustBe('timeZone', rule, timeZone)
   }
-  const why = `the abbreviation ${timeZone} is ambiguous, and Node.js reads it as ${zone.resolvedOptions().timeZone}: use ${rule}`
-  if (misleadingZones.test(timeZone)) throw invalid('timeZone', why)
-  if (ambiguousZones.test(timeZone)) ambiguous('timeZone', why)
+  const why = (): string =>
+    `the abbreviation ${timeZone} is ambiguous, and Node.js reads it as ${format.resolvedOptions().timeZone}: use ${rule}`
+  if (misleadingZones.test(timeZone)) throw invalid('timeZone', why())
+  if (ambiguousZones.test(timeZone)) ambiguous('timeZone', why())
   return zone
 }
 
+/** Returns a format that shows the zone's offset from UTC. */
 function formatOf(timeZone: string): Intl.DateTimeFormat {
   const key = timeZone.toLowerCase()
   const zone = zoneFormats.get(key) ?? new Intl.DateTimeFormat('en', { timeZone: key, timeZoneName: 'longOffset' })
@@ -168,11 +174,11 @@ function formatOf(timeZone: string): Intl.DateTimeFormat {
 
 /** Returns what the clocks of a valid time zone show at `time`, as a time in UTC. */
 export function localTimeIn(timeZone: string, time: number): number {
-  return time + offsetAt(formatOf(timeZone), time)
+  return time + offsetAt(timeZone, time)
 }
 
-function offsetAt(zone: Intl.DateTimeFormat, time: number): number {
-  const [, sign = '+', hours = 0, minutes = 0] = /GMT([+-])(\d+):(\d+)/.exec(zone.format(time)) ?? []
+function offsetAt(zone: string, time: number): number {
+  const [, sign = '+', hours = 0, minutes = 0] = /GMT([+-])(\d+):(\d+)/.exec(formatOf(zone).format(time)) ?? []
   return (sign === '-' ? -60_000 : 60_000) * (Number(hours) * 60 + Number(minutes))
 }
 
@@ -180,7 +186,7 @@ function offsetAt(zone: Intl.DateTimeFormat, time: number): number {
  * If daylight saving time skips the local time and the rest of its day, as in Greenland, returns the moment at which the
  * next day starts. Croner runs a skipped time at the end of the gap only if that is on the same day.
  */
-function endOfLateGap(zone: Intl.DateTimeFormat, local: number | null): number | null {
+function endOfLateGap(zone: string, local: number | null): number | null {
   if (local === null) return null
   const midnight = (Math.floor(local / dayMs) + 1) * dayMs
   const end = midnight - offsetAt(zone, midnight + dayMs)

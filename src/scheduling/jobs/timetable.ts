@@ -60,7 +60,8 @@ export function cached(next: Timetable, known: KnownTimes = { intervals: [] }): 
 export function lastDue(next: Timetable, { first, now }: { readonly first: number; readonly now: number }): number {
   let due = first
   let until = now
-  while (due < until) {
+  // Usually no time follows the first, which bisecting would take dozens of steps to find out.
+  while (due < until && (next(due) ?? Infinity) <= now) {
     const middle = Math.floor((due + until) / 2)
     const later = next(middle)
     if (later !== null && later <= now) due = later

@@ -24,6 +24,24 @@ t.test('a job due at 23:59 that a machine starts after midnight is still the run
   t.same([begun, errors], [['2026-12-24T23:59:00Z 1', '2026-12-25T23:59:00Z 1'], []])
 })
 
+t.test('a client starts ten schedules in each turn, and none misses a run that is due meanwhile', async (t) => {
+  await using own = await TestCluster.start({ time: 'virtual', nodes: 1 })
+  own.setDate(new Date('2026-12-24T23:58:59.999Z'))
+  const client = own.client()
+  const reads = t.capture(Operations.prototype, 'job', Reflect.get(Operations.prototype, 'job'))
+  const begun = new Set<number>()
+  const schedules = Array.from({ length: 35 }, (_, job) =>
+    client.schedule(`job-${job}`, '59 23 * * *', { onError: () => {} }, () => void begun.add(job)),
+  )
+  own.setDate(new Date('2026-12-24T23:59:00.001Z'))
+  await Promise.resolve()
+  t.equal(reads().length, 10)
+  const stopped = schedules.at(-1)?.stop()
+  await own.advance(1000)
+  await stopped
+  t.same([begun.size, begun.has(34)], [34, false])
+})
+
 t.test('another machine takes over from one that stops in the middle of a run', async (t) => {
   const { begun, errors, start } = jobOf(t)
   const { work, finish } = slowWork()

@@ -42,6 +42,7 @@ t.test('unambiguous expressions are read without a warning', async (t) => {
   for (const [cron, times] of Object.entries(meanings)) t.same(read(cron), [times], cron)
   for (const timeZone of ['UTC', 'GMT', 'CET', 'JST']) t.equal(read({ cron: '@daily', timeZone }).length, 1, timeZone)
   t.equal(cronTimetableOf('2027-03-01 10:00:00')(0), Date.parse('2027-03-01T10:00Z'))
+  t.equal(cronTimetableOf('2027-03-01T10:00:00.5')(0), Date.parse('2027-03-01T10:00Z'))
 })
 
 t.test('two day fields cause one warning, which says how they were read', async (t) => {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { timetableOf } from '../../../src/client/jobs/timetable.ts'
+import { SharedTimetables, timetableOf } from '../../../src/client/jobs/timetable.ts'
 import { lastDue, runNameOf } from '../../../src/scheduling/jobs/timetable.ts'
 import type { When } from '../../../src/client/index.ts'
 
@@ -83,7 +83,31 @@ t.test('the last run that was due is found in few steps, also after years', asyn
   t.ok(steps < 100)
 })
 
+t.test('the only run that was due is found in one step', async (t) => {
+  let steps = 0
+  const next = timetableOf('@daily', 0)
+  const due = lastDue((after) => (steps++, next(after)), { first: 24 * hour, now: 47 * hour })
+  t.same([due, steps], [24 * hour, 1])
+})
+
+t.test('schedules share a timetable only if they have the same expression and zone', async (t) => {
+  const shared = new SharedTimetables()
+  const daily = timetableOf('@daily', 0, shared)
+  t.equal(timetableOf({ cron: '@daily', timeZone: 'UTC' }, hour, shared), daily)
+  t.same(
+    [berlin('@daily'), '@hourly'].map((when) => timetableOf(when, 0, shared)(0)),
+    [23 * hour, hour],
+  )
+})
+
+t.test('a shared timetable is checked again for each schedule', async (t) => {
+  const shared = new SharedTimetables()
+  const timetable = timetableOf('0 0 0 1 1 * 2020', 0, shared)
+  t.throws(() => timetableOf('0 0 0 1 1 * 2020', timetable(0) ?? NaN, shared), /never fires/)
+})
+
 t.test('a schedule that is malformed, or fires never or constantly, is rejected with the cause', async (t) => {
+  const onlyFromNow = (after: Date) => (after.getTime() < 18e11 ? undefined : fullHours(after))
   const wrong: Readonly<Record<string, readonly unknown[]>> = {
     'never fires': ['0 0 30 2 *', '0 0 0 1 1 * 2020', () => null],
     'fires constantly': [
@@ -103,7 +127,13 @@ t.test('a schedule that is malformed, or fires never or constantly, is rejected 
     ],
     'the name of a time zone': ['Berlin', '', undefined].map((timeZone) => ({ cron: '@daily', timeZone })),
     'or a function': [undefined, null, 60_000, new Date(), {}],
-    'returns null or a Date later': [(after: Date) => after, () => {}, () => new Date(NaN), async () => null],
+    'returns null or a Date later': [
+      (after: Date) => after,
+      () => {},
+      () => new Date(NaN),
+      async () => null,
+      onlyFromNow,
+    ],
     'fixed times': [(after: Date) => new Date(+after + hour)],
   }
   for (const [cause, plans] of Object.entries(wrong)) {

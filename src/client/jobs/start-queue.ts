@@ -1,0 +1,48 @@
+// Spreads the starts of a client's schedules over the turns of the event loop. A start computes several scheduled times,
+// and an application may register thousands of schedules in one loop.
+import type { Timers } from '../shared/clock.ts'
+import { listenTo } from '../shared/stop-signal.ts'
+import type { StopSignal } from '../shared/stop-signal.ts'
+
+/** A start takes up to 1 ms. */
+const startsPerTurn = 10
+
+export class StartQueue {
+  readonly #timers: Timers
+  /** The functions that end the waits, in the order of arrival. */
+  readonly #waiting = new Set<() => void>()
+  #startsInTurn = 0
+
+  constructor(timers: Timers) {
+    this.#timers = timers
+  }
+
+  /** Resolves when the caller may start, or as soon as the signal aborts. */
+  awaitTurn(signal: StopSignal): Promise<void> {
+    return new Promise((resolve) => {
+      if (signal.aborted) return resolve()
+      const endWait = (): void => {
+        this.#waiting.delete(endWait)
+        unsubscribe()
+        resolve()
+      }
+      const unsubscribe = listenTo(signal, endWait)
+      this.#waiting.add(endWait)
+      this.#admit()
+    })
+  }
+
+  #admit(): void {
+    for (const endWait of this.#waiting) {
+      if (this.#startsInTurn === startsPerTurn) return
+      if (this.#startsInTurn === 0) this.#timers.setTimer(0, () => this.#beginTurn())
+      this.#startsInTurn++
+      endWait()
+    }
+  }
+
+  #beginTurn(): void {
+    this.#startsInTurn = 0
+    this.#admit()
+  }
+}
