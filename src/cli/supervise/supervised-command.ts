@@ -235,7 +235,9 @@ export class SupervisedCommand {
     this.#tree.leaderReaped()
     this.#hadLeftovers = !this.#tree.isGone
     this.#hasEndedInTime &&= this.#tree.isGone
-    this.#options.watchdog.sendReaped()
+    // The watchdog would repeat the scan.
+    if (this.#hadLeftovers) this.#options.watchdog.sendReaped()
+    else this.#options.watchdog.done()
   }
 
   get #hasExited(): boolean {

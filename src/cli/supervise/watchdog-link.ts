@@ -104,6 +104,7 @@ export class WatchdogLink {
 
   /** Tells the watchdog to exit, because all processes of the command are gone. */
   done(): void {
+    if (this.#isDone) return
     this.#isDone = true
     this.#send({ kind: 'done' })
     this.#process.stdin?.end()
