@@ -17,6 +17,17 @@ interface Bundle {
 
 /** A cache file starts with a CRC-32 of the source and the rest. V8 itself compares only the length of the source. */
 const checksumBytes = 4
+/** Only some calls need these, such as those with TLS. Loading them all would add a tenth to the time of `holdfast run`. */
+const deferredModules: ReadonlySet<string> = new Set([
+  'node:crypto',
+  'node:dns',
+  'node:dns/promises',
+  'node:fs/promises',
+  'node:https',
+  'node:tls',
+  'node:v8',
+  'node:worker_threads',
+])
 const loaded = new Map<string, ReturnType<NodeJS.Require>>()
 
 /** Like `require`, for the absolute path of a bundle. The bundles that it requires by a relative path are cached too. */
@@ -28,8 +39,11 @@ export function requireBundle<Exports>(filename: string): Exports {
   const hasFlags = process.execArgv.length > 0 || ['NODE_OPTIONS', 'NODE_V8_COVERAGE'].some((name) => process.env[name])
   const script = compile(bundle, readCache(bundle) ?? (hasFlags ? undefined : tryToWriteCache(bundle)))
   const requirePlain = createRequire(filename)
-  const require = (name: string): unknown =>
-    name.startsWith('.') ? requireBundle(join(dirname(filename), name)) : requirePlain(name)
+  const require = (name: string): unknown => {
+    if (name.startsWith('.')) return requireBundle(join(dirname(filename), name))
+    // A bundle reads an imported name from its module at each use.
+    return deferredModules.has(name) ? new Proxy({}, { get: (_, key) => requirePlain(name)[key] }) : requirePlain(name)
+  }
   // A `Script` cannot use `import()` without an experimental option. The name is relative to this file's directory.
   const importModule = (name: string): Promise<unknown> => import(name)
   const module = { exports: {} }

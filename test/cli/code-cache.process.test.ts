@@ -142,3 +142,11 @@ t.test("the build has cached every bundle of `run`, also for the tests' preloads
   const { out } = await holdfast(t, ['run', '--', 'true'], { NODE_OPTIONS })
   t.equal(out, 'cached\n'.repeat(4))
 })
+
+t.test('the bundles of `run` load neither TLS, cryptography nor threads before they use them', async (t) => {
+  const lister = join(scripts, 'lister.cjs')
+  writeFileSync(lister, `process.on('exit', () => require('node:fs').writeSync(1, process.moduleLoadList.join('\\n')))`)
+  const args = ['--require', lister, compiled('bundled/cli/main.js'), 'run', '--', 'true']
+  const { stdout } = spawnSync(process.execPath, args, { env: { NODE_V8_COVERAGE: '' }, encoding: 'utf8' })
+  t.same(stdout.match(/^NativeModule (?:http|https|tls|crypto|worker_threads)$/gm), ['NativeModule http'])
+})

@@ -3,7 +3,7 @@
 import { isatty } from 'node:tty'
 import { Help, Option } from 'commander'
 import type { Command } from 'commander'
-import { howEnded, isHoldfastError, retryDefaultMs, ttlMaxMs } from '../../client/internal.ts'
+import { elapsedMs, howEnded, isHoldfastError, retryDefaultMs, systemClock, ttlMaxMs } from '../../client/internal.ts'
 import type { LockClient, LockGroup } from '../../client/internal.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
@@ -263,12 +263,13 @@ async function runLocked({ cluster, client, name, flags, prepared, signals }: Ru
   using remarks = explainWait(cluster, name, flags.also)
   const runNow = async (lock: UnderLockOptions['lock']): Promise<RunResult> => {
     remarks[Symbol.dispose]()
-    const grantedAt = performance.now()
+    const grantedAt = systemClock.now()
     const end = await runUnderLock({ lock, prepared, signals, output })
     if (end.kind === 'ended') return end
     // The command is stopped a grace period plus a margin before `--max-hold`, so it may exit before the loss is
     // reported.
-    const isOverdue = performance.now() - grantedAt + prepared.graceMs >= 0.9 * (flags.maxHold ?? Infinity)
+    const heldMs = elapsedMs({ from: grantedAt, to: systemClock.now() })
+    const isOverdue = heldMs + prepared.graceMs >= 0.9 * (flags.maxHold ?? Infinity)
     return { ...end, ...lossOf(lock.signal.reason, isOverdue) }
   }
   if (flags.also !== undefined)

@@ -1,9 +1,9 @@
 // Runs a command under a lock, from the grant to the release. `run` and `elect` use all of it, and
 // command-runner.ts uses its parts.
-import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isatty } from 'node:tty'
+import { uniqueId } from '../../base/unique-id.ts'
 import { reportOf } from '../../client/internal.ts'
 import type { AttemptReport, ClientLock, StopRequest } from '../../client/internal.ts'
 import { defaultGraceMs, graceMaxMs } from './deadline.ts'
@@ -105,7 +105,7 @@ export async function prepare(options: {
 export async function startWatchdog(
   warn: (message: string) => void,
 ): Promise<Pick<PreparedCommand, 'mark' | 'watchdog'>> {
-  const mark = randomBytes(16).toString('hex')
+  const mark = uniqueId().replaceAll('-', '')
   return { mark, watchdog: await WatchdogLink.start(mark, warn) }
 }
 
