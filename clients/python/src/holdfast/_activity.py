@@ -9,7 +9,7 @@ import math
 import os
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 
 from ._cancellation import Forked, ProcessCancellation
 from ._clock import CLOCK_CHECK_INTERVAL, check_interval, now, waiting_check_interval
@@ -53,8 +53,9 @@ class Activity(ABC):
         # The first ends the calls that obtain or keep work, and the second those that hand it over.
         self.work_calls = self.new_cancellation()
         self.handover_calls = self.new_cancellation()
-        # The condition protects the state. It is reentrant, so that a signal handler can close the client.
-        self._changed = threading.Condition(threading.RLock())
+        # It is reentrant, so that a signal handler can close the client. Entering the condition instead is slower.
+        self._state_mutex = threading.RLock()
+        self._changed = threading.Condition(self._state_mutex)
         self._listeners: set[Callable[[], object]] = set()
 
     @property
@@ -112,7 +113,7 @@ class Activity(ABC):
         # After a fork the mutex may be held by a thread that no longer exists, so look before taking it.
         if condition():
             return True
-        with self._changed:
+        with self._state_mutex:
             while not condition():
                 if now() >= until:
                     return False
@@ -127,16 +128,11 @@ class Activity(ABC):
         """Calls the listener after every change, on any thread, and possibly under the mutex."""
         self._listeners.add(listener)
 
-    @contextlib.contextmanager
-    def listening(self, listener: Callable[[], object]) -> Iterator[None]:
-        self.add_listener(listener)
-        try:
-            yield
-        finally:
-            self._listeners.discard(listener)
+    def remove_listener(self, listener: Callable[[], object]) -> None:
+        self._listeners.discard(listener)
 
     def _notify(self) -> None:
-        with self._changed:
+        with self._state_mutex:
             self._changed.notify_all()
         for listener in list(self._listeners):
             listener()

@@ -506,7 +506,7 @@ def _cancel_on_stop(request: Request) -> Iterator[None]:
             task.cancel(_STOP_MESSAGE)
 
     try:
-        with _watching(request, look):
+        with _Watch(request, look):
             yield
     except asyncio.CancelledError as error:
         # If other code has canceled the task as well, that cancellation must propagate.
@@ -547,39 +547,43 @@ def _cancellations(task: asyncio.Task[object]) -> int:
     return getattr(task, "cancelling", lambda: 0)()
 
 
-@contextlib.contextmanager
-def _watching(activity: Activity, look: Callable[[], None]) -> Iterator[None]:
+class _Watch:
     """Calls `look` on the event loop after each change of the activity, and whenever a lease may have run out."""
-    loop = asyncio.get_running_loop()
-    is_active = True
-    timer: asyncio.Handle
 
-    def tick() -> None:
-        nonlocal timer
-        if is_active:
-            timer.cancel()
-            timer = loop.call_later(activity.next_check(), tick)
-            look()
+    def __init__(self, activity: Activity, look: Callable[[], None]) -> None:
+        self._activity = activity
+        self._look = look
+        self._loop = asyncio.get_running_loop()
+        # It is None outside the `with` statement.
+        self._timer: asyncio.Handle | None = None
 
-    def wake() -> None:
+    def __enter__(self) -> None:
+        self._timer = self._loop.call_soon(self._tick)
+        self._activity.add_listener(self._wake)
+
+    def __exit__(self, *_: object) -> None:
+        self._activity.remove_listener(self._wake)
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = None
+
+    def _tick(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = self._loop.call_later(self._activity.next_check(), self._tick)
+            self._look()
+
+    def _wake(self) -> None:
         # The event loop may have been closed without ending its tasks.
         with contextlib.suppress(RuntimeError):
-            loop.call_soon_threadsafe(tick)
-
-    timer = loop.call_soon(tick)
-    try:
-        with activity.listening(wake):
-            yield
-    finally:
-        is_active = False
-        timer.cancel()
+            self._loop.call_soon_threadsafe(self._tick)
 
 
 async def _wait_for(activity: Activity, condition: Callable[[], bool], timeout: float = math.inf) -> bool:
     met = asyncio.Event()
     timer = None if timeout == math.inf else asyncio.get_running_loop().call_later(timeout, met.set)
     try:
-        with _watching(activity, lambda: met.set() if condition() else None):
+        with _Watch(activity, lambda: met.set() if condition() else None):
             await met.wait()
     finally:
         if timer is not None:

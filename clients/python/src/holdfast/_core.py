@@ -3,7 +3,6 @@
 import itertools
 import math
 import os
-import socket
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -198,7 +197,7 @@ class BaseClient(BaseLocker):
         return PartitionWorker(self._process.transport, group, fields, timeout=self._timeout)
 
     def _defaults(self) -> Json:
-        return {"ttlMs": round(self._ttl * 1000), "owner": self._owner or f"{socket.gethostname()}:{os.getpid()}"}
+        return {"ttlMs": round(self._ttl * 1000), "owner": self._owner or self._process.default_owner}
 
     def _start_block(self, request: Request, *, holder: object) -> None:
         """Starts the request for a block of the given thread or task."""

@@ -1,5 +1,7 @@
 """The connections, activities and calls of a client in one process. A child gets its own after a fork."""
 
+import os
+import socket
 import threading
 import weakref
 
@@ -19,13 +21,16 @@ class Process:
     def __init__(self, transport: Transport, threads: ThreadCache, state: ClientState) -> None:
         self.transport = transport
         self.state = state
+        self.default_owner = f"{socket.gethostname()}:{os.getpid()}"
         # Whether a call of `close` has said which work it waits for.
         self.has_reported_wait = False
         self._threads = threads
         self._mutex = threading.RLock()
         # An activity stays alive as long as its thread runs, and a cancellation as long as its call.
         self._activities: weakref.WeakSet[Activity] = weakref.WeakSet()
-        self._blocks: weakref.WeakSet[Request] = weakref.WeakSet()
+        self._blocks_by_holder: weakref.WeakKeyDictionary[object, weakref.WeakSet[Request]] = (
+            weakref.WeakKeyDictionary()
+        )
         self._cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
 
     def activities(self) -> list[Activity]:
@@ -33,9 +38,11 @@ class Process:
             return list(self._activities)
 
     def blocks_of(self, holder: object) -> list[Request]:
-        """Returns the requests of the open blocks of a thread or task, without visiting thousands of manual locks."""
+        """Returns the requests of the open blocks of a thread or task."""
+        if holder is None:
+            return []
         with self._mutex:
-            return [request for request in self._blocks if request.depends_on(holder)]
+            return [request for request in self._blocks_by_holder.get(holder, ()) if request.depends_on(holder)]
 
     def live_scheduler(self, job: str) -> Scheduler | None:
         """Returns the scheduler of the job that has not been told to stop."""
@@ -55,7 +62,7 @@ class Process:
                 )
             self._activities.add(activity)
             if isinstance(activity, Request) and activity.holder is not None:
-                self._blocks.add(activity)
+                self._blocks_by_holder.setdefault(activity.holder, weakref.WeakSet()).add(activity)
         activity.start(self._threads)
 
     def new_cancellation(self) -> Cancellation:

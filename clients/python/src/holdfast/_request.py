@@ -175,7 +175,7 @@ class Request(Activity):
 
     def take(self) -> None:
         """Hands the grant to the caller, or raises the reason why there is none."""
-        with self._changed:
+        with self._state_mutex:
             if self.failure is not None and not self.is_closing:
                 raise self.failure
             self.check()
@@ -187,7 +187,7 @@ class Request(Activity):
         """Returns why the work must stop, or None while the lock is certainly held."""
         if self.is_inherited():
             return LockLost(f"{self.subject} belongs to the parent process, and is not renewed after a fork")
-        with self._changed:
+        with self._state_mutex:
             if self.detect_loss() is not None:
                 return copy.copy(self.loss)
             if self.is_closing:
@@ -210,6 +210,8 @@ class Request(Activity):
         # A waiting caller relies on no lease, and is notified of every change. The main thread also handles signals.
         if not self.grant and threading.get_ident() != threading.main_thread().ident:
             return waiting_interval()
+        if not self.needs_lease():
+            return CLOCK_CHECK_INTERVAL
         return min(CLOCK_CHECK_INTERVAL, self.remaining() or math.inf)
 
     def add_user(self) -> None:
@@ -221,7 +223,7 @@ class Request(Activity):
             return
         if self.is_inherited():
             self.check()
-        with self._changed:
+        with self._state_mutex:
             # A thread that has outlived its block can still complete the run, because the release waits for it.
             if self.detect_loss() is None and self.protocol_state is ProtocolState.HOLDING:
                 self.outcome = DONE
@@ -241,7 +243,7 @@ class Request(Activity):
     def withhold_outcome(self) -> None:
         """Precedes a manual release, which does not say how a run has ended: it may be in a `finally` block."""
         if self.is_run and not self.is_inherited():
-            with self._changed:
+            with self._state_mutex:
                 if not self.must_stop():
                     self._leave(CallerState.FINISHED)
 
@@ -249,7 +251,7 @@ class Request(Activity):
         """Ends the caller's side, after the wait or the work has returned or raised `error`."""
         if self.is_inherited():
             return
-        with self._changed:
+        with self._state_mutex:
             self.has_raised |= error is not None
             if self.caller_state is CallerState.WAITING:
                 self._leave(CallerState.GAVE_UP)
@@ -314,7 +316,7 @@ class Request(Activity):
 
     def close(self) -> None:
         """Asks the work to stop. Its lock keeps being renewed until its block has ended, or it is released."""
-        with self._changed:
+        with self._state_mutex:
             self.is_closing = True
             self._notify()
             if not self.is_taken:
@@ -363,7 +365,7 @@ class Request(Activity):
     # The protocol reports its progress.
 
     def advance(self, state: ProtocolState) -> None:
-        with self._changed:
+        with self._state_mutex:
             self.protocol_state = transition(self.protocol_state, to=state)
         # No caller waits for these two states, and each needless wakeup competes for the GIL.
         if state not in (ProtocolState.ACQUIRING, ProtocolState.RELEASING):
@@ -375,13 +377,13 @@ class Request(Activity):
             self._notify()
 
     def extend(self, deadline: float) -> None:
-        with self._changed:
+        with self._state_mutex:
             # A response that arrives after the deadline must not revive the lock.
             self.detect_loss()
             self.lease.extend(deadline)
 
     def lose(self, loss: LockLost) -> None:
-        with self._changed:
+        with self._state_mutex:
             if self.loss is None:
                 details = {"lock": self.name} | loss.details
                 self.loss = LockLost(f"lock {details['lock']!r} is lost: {loss.detail}", details)
@@ -389,7 +391,7 @@ class Request(Activity):
 
     def detect_loss(self) -> LockLost | None:
         """Checks the clock and the cluster, and returns the loss if there is one."""
-        with self._changed:
+        with self._state_mutex:
             if self.loss is None and self.grant and self.needs_lease():
                 if self.transport.router.has_left(self.cluster):
                     self.lose(LockLost("the endpoints now belong to a different cluster"))

@@ -78,7 +78,7 @@ class SessionRequest(Request):
 
     def lose(self, loss: LockLost) -> None:
         """The session's thread wakes up, and tells the members."""
-        with self._changed:
+        with self._state_mutex:
             if self.loss is None:
                 details = loss.details | {"session": self.id}
                 if details.get("revoked"):
@@ -92,14 +92,14 @@ class SessionRequest(Request):
     def enroll(self, member: "MemberRequest") -> None:
         # After a fork the mutex may be held by a thread that no longer exists, so look before taking it.
         self.check_open()
-        with self._changed:
+        with self._state_mutex:
             self.check_open()
             self._members.add(member)
             self._dependents.add(member)
 
     def admit(self, member: "MemberRequest", tokens: Iterable[int]) -> None:
         """Lets the renewals extend a new grant. Raises LockLost if one of them has overtaken it with its loss."""
-        with self._changed:
+        with self._state_mutex:
             for token in tokens:
                 if token in self._taken:
                     raise taken_loss(self._taken[token])
@@ -112,7 +112,7 @@ class SessionRequest(Request):
 
     def retain(self, member: "MemberRequest") -> bool:
         """Keeps the session open for a release. Returns False if the end of the session releases the lock instead."""
-        with self._changed:
+        with self._state_mutex:
             if is_alive := self.is_alive():
                 self._dependents.add(member)
             return is_alive
@@ -129,7 +129,7 @@ class SessionRequest(Request):
 
     def record_taken(self, taken: Iterable[Json]) -> None:
         """Stops the holders of the grants that a renewal lists. It must precede the extension of the lease."""
-        with self._changed:
+        with self._state_mutex:
             self._taken = {each["token"]: each for each in taken}
             losers = {token: self._holders[token] for token in self._taken if token in self._holders}
         for token, member in losers.items():
@@ -172,7 +172,7 @@ class SessionRequest(Request):
 
     def _finish_if_idle(self) -> None:
         if self.is_closing:
-            with self._changed:
+            with self._state_mutex:
                 if not self._dependents and self.caller_state is CallerState.WORKING:
                     self.finish(None)
 
@@ -230,7 +230,7 @@ class MemberRequest(Request):
         return super().detect_loss()
 
     def lose(self, loss: LockLost) -> None:
-        with self._changed:
+        with self._state_mutex:
             self.freeze_deadline()
             super().lose(loss)
         self.session.drop_grant(self.tokens().values())
@@ -244,7 +244,7 @@ class MemberRequest(Request):
         self.lease.extend(self.lease.deadline)
 
     def extend(self, deadline: float) -> None:
-        with self._changed:
+        with self._state_mutex:
             if self.detect_loss() is None:
                 self.lease.extend(deadline)
 
@@ -294,7 +294,7 @@ class MemberRequest(Request):
                 self._give_back()
 
     def _give_back(self) -> None:
-        with self._changed:
+        with self._state_mutex:
             # Several threads can find the request parked, but only one gets the protocol.
             protocol, self._protocol = self._protocol, None
             self._is_parked = False

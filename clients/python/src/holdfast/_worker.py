@@ -147,7 +147,7 @@ class Worker(Activity, Generic[RequestT]):
 
     def drop_handler(self) -> None:
         """Logs all further errors, because the reporter has ended."""
-        with self._changed:
+        with self._state_mutex:
             self.on_error = self.reporter = None
             while self.errors:
                 self._report_error(*self.errors.popleft())
@@ -164,7 +164,7 @@ class Worker(Activity, Generic[RequestT]):
 
     def _stop_starting_work(self, state: WorkerState) -> None:
         """Enters DRAINING or STOPPING, unless the worker is already beyond that state."""
-        with self._changed:
+        with self._state_mutex:
             if self.state is WorkerState.NEW:
                 self._advance(WorkerState.ENDED)
             elif self.state in (WorkerState.RUNNING, WorkerState.DRAINING):
@@ -172,7 +172,7 @@ class Worker(Activity, Generic[RequestT]):
         self.work_calls.cancel()
 
     def _advance(self, state: WorkerState) -> None:
-        with self._changed:
+        with self._state_mutex:
             self.state = transition(self.state, to=state)
             self._notify()
 
@@ -203,7 +203,7 @@ class Worker(Activity, Generic[RequestT]):
     # The thread's side.
 
     def _serve(self) -> None:
-        with self._changed:
+        with self._state_mutex:
             if self.is_stopping():
                 return
             self._advance(WorkerState.RUNNING)
@@ -254,7 +254,7 @@ class Worker(Activity, Generic[RequestT]):
             self._report_error(error)
 
     def _report_error(self, error: Exception, request: Request | None = None) -> None:
-        with self._changed:
+        with self._state_mutex:
             self._has_reported = True
             if self.on_error is not None:
                 self.errors.append((error, request))
