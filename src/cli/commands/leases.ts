@@ -128,15 +128,10 @@ async function acquire(cluster: Cluster, lock: string, flags: AcquireFlags): Pro
     checkRun(run)
     if (flags.also !== undefined) checkLockNames([lock, ...flags.also])
     const request = { lock, ttlMs: flags.ttl, waitMs: flags.wait, signal: signals.ended, timeoutMs: flags.timeout }
-    const granted = await cluster.operations.acquire({
-      ...request,
-      ...share,
-      ...run,
-      ...holdLimitsOf(flags),
-      ...positionReportOf(lock, flags, output),
-      others: flags.also,
-      owner: flags.owner ?? defaultOwner,
-    })
+    const granted = await cluster.operations.acquire(
+      { ...request, ...positionReportOf(lock, flags, output), others: flags.also },
+      { ...share, ...run, ...holdLimitsOf(flags), owner: flags.owner ?? defaultOwner },
+    )
     const { token, mode, fence, sequence, ttlMs, validForMs, sentAt } = granted
     const attempt = granted.run === null ? {} : { run: granted.run.name, attempt: granted.run.attempt }
     const locks = [{ lock, token }, ...granted.others]

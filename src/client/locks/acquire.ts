@@ -7,12 +7,12 @@ import { channels, trace } from '../shared/channels.ts'
 import { retry } from '../shared/backoff.ts'
 import { HoldfastError, isHoldfastError, lockLost } from '../shared/errors.ts'
 import type { Nested } from './scope.ts'
-import type { AcquireOptions, AdoptOptions, LockOptions, OnLost, TryAcquireOptions } from '../shared/types.ts'
+import type { AcquireOptions, AdoptOptions, OnLost, TryAcquireOptions } from '../shared/types.ts'
 import { elapsedMs, marginMs } from '../shared/clock.ts'
 import type { ClientContext } from './context.ts'
 import { HeldGroup } from './group.ts'
 import { HeldLock } from './lock.ts'
-import { heldRunIn, ttlWithin, withHoldingDefaults, withLockOptions } from '../shared/lock-options.ts'
+import { heldRunIn, ttlWithin, withHoldingDefaults } from '../shared/lock-options.ts'
 import type { GrantInfo, HeldLocks, LockKeeper, Validity } from './lock.ts'
 import type { LockGrant, OperationOptions } from '../calls/operations.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
@@ -131,44 +131,58 @@ const ownHolderHint =
 /**
  * Sends an acquire. If this client holds the lock itself, the error says so and a long wait is reported to `onTrouble`.
  */
-export async function sendAcquire(
-  { operations, resources, ownLocks, options: defaults }: ClientContext,
+export function sendAcquire(
+  context: ClientContext,
   options: Nested<InternalAcquireOptions>,
-  request: Pick<AcquireRequest, 'lock' | 'session' | 'cluster' | 'isSessionOpen' | 'ttlMs' | 'waitMs' | 'signal'> &
-    Pick<LockOptions, 'owner'>,
+  given: Omit<AcquireRequest, 'others' | 'timeoutMs' | 'waits' | 'onQueued'>,
 ): Promise<LockGrant> {
-  const { lock } = request
+  const { lock, session, cluster, isSessionOpen, sessionOwner, ttlMs, waitMs, signal } = given
   const { others, onQueued, timeoutMs } = options
-  // A multi-lock is always exclusive, and its request has no `mode` field.
-  const mode = others === undefined ? options.mode : undefined
-  const waits = (): void => {
-    const own = [lock, ...(others ?? [])].find((name) => ownLocks.shouldReport(name))
-    if (own !== undefined)
-      defaults.onTrouble({
-        kind: 'waits_for_itself',
-        message: `still waiting for lock ${own}: ${ownHolderHint}`,
-        lock: own,
-      })
+  const waits = (): void => reportOwnHolder(context, [lock, ...(others ?? [])])
+  const request = {
+    lock,
+    others,
+    session,
+    cluster,
+    isSessionOpen,
+    sessionOwner,
+    ttlMs,
+    waitMs,
+    waits,
+    onQueued,
+    signal,
+    timeoutMs,
   }
+  const acquire = (): Promise<LockGrant> => context.operations.acquire(request, options)
+  const send = (): Promise<LockGrant> =>
+    trace(channels.acquire, () => ({ locks: [lock, ...(others ?? [])] }), acquire).catch((error: unknown) => {
+      throw explainContention(context, error, { lock, waitMs: options.totalWaitMs ?? options.waitMs ?? waitDefaultMs })
+    })
+  if (options.once === undefined) return send()
   // This client may have finished the run already, and must not execute it again because that release was cut off.
-  if (options.once !== undefined) {
-    const withinMs = request.waitMs + (timeoutMs ?? defaults.timeoutMs)
-    await resources.confirmReleases(lock, { signal: request.signal, timeoutMs: withinMs })
-  }
-  try {
-    const send = () =>
-      operations.acquire(withLockOptions(options, { mode, others, timeoutMs, waits, onQueued, ...request }))
-    return await trace(channels.acquire, () => ({ locks: [lock, ...(others ?? [])] }), send)
-  } catch (error) {
-    if (!isHoldfastError(error) || (error.code !== 'lock_held' && error.code !== 'wait_timeout')) throw error
-    const { code, details } = error
-    const waitMs = options.totalWaitMs ?? options.waitMs ?? waitDefaultMs
-    // State the wait with its unit, which helps a caller who passed seconds instead of milliseconds.
-    const message = code === 'wait_timeout' ? `${error.message}, after a wait of ${waitMs} ms` : error.message
-    const isOwn = details.holders?.some(({ token }) => ownLocks.has(details.lock ?? lock, token)) === true
-    if (code === 'lock_held' && !isOwn) throw error
-    throw new HoldfastError(code, isOwn ? `${message}: ${ownHolderHint}` : message, { details })
-  }
+  const withinMs = waitMs + (timeoutMs ?? context.options.timeoutMs)
+  return context.resources.confirmReleases(lock, { signal, timeoutMs: withinMs }).then(send)
+}
+
+function reportOwnHolder({ ownLocks, options }: ClientContext, locks: readonly string[]): void {
+  const lock = locks.find((name) => ownLocks.shouldReport(name))
+  if (lock === undefined) return
+  options.onTrouble({ kind: 'waits_for_itself', message: `still waiting for lock ${lock}: ${ownHolderHint}`, lock })
+}
+
+/** Adds what only the client knows to `lock_held` and `wait_timeout`. Returns any other error unchanged. */
+function explainContention(
+  { ownLocks }: ClientContext,
+  error: unknown,
+  { lock, waitMs }: { readonly lock: string; readonly waitMs: number },
+): unknown {
+  if (!isHoldfastError(error) || (error.code !== 'lock_held' && error.code !== 'wait_timeout')) return error
+  const { code, details } = error
+  // State the wait with its unit, which helps a caller who passed seconds instead of milliseconds.
+  const message = code === 'wait_timeout' ? `${error.message}, after a wait of ${waitMs} ms` : error.message
+  const isOwn = details.holders?.some(({ token }) => ownLocks.has(details.lock ?? lock, token)) === true
+  if (code === 'lock_held' && !isOwn) return error
+  return new HoldfastError(code, isOwn ? `${message}: ${ownHolderHint}` : message, { details })
 }
 
 interface Holding {

@@ -1,36 +1,12 @@
-// The lock options of an acquire: selecting them for a request, their defaults and their validation.
+// The lock options of an acquire: their defaults and their validation.
 //
-// `LockOptions` in types.ts defines them. After an option is added there, the compiler requires it in `withLockOptions`
-// and in option-table.ts, and every acquire then sends it.
+// `LockOptions` in types.ts defines them. After an option is added there, the compiler requires it in option-table.ts and
+// in the `AcquireBody` of calls/acquisition.ts, and every acquire then sends it.
 import { checkLockName, ttlMaxMs, ttlMinMs } from './options.ts'
 import type { HeldRun } from './status-types.ts'
 import { invalid, mustBe } from './errors.ts'
-import type { HoldingOptions, LockOptions, RunOptions, ShareOptions } from './types.ts'
+import type { HoldingOptions, RunOptions, ShareOptions } from './types.ts'
 import type { limits } from '../../api/limits.ts'
-
-/**
- * Copies only the lock options from a larger object, and adds or overrides `more`. Spreading them instead would create a
- * new hidden class for every call, which raises the client's CPU time per lock by half.
- */
-export function withLockOptions<More extends object>(from: LockOptions, more: More): LockOptions & More {
-  const { owner, metadata, minHoldMs, maxHoldMs, lockDelayMs, mode, permits, limit } = from
-  const { once, maxAttempts, retryMs, keep } = from
-  const options = {
-    owner,
-    metadata,
-    minHoldMs,
-    maxHoldMs,
-    lockDelayMs,
-    mode,
-    permits,
-    limit,
-    once,
-    maxAttempts,
-    retryMs,
-    keep,
-  }
-  return Object.assign(options satisfies Required<LockOptions>, more)
-}
 
 export const lockDelayMaxMs: typeof limits.lockDelayMaxMs = 3_600_000
 
