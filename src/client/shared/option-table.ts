@@ -261,13 +261,12 @@ export function checkOptions(called: CallName, options: unknown): void {
 }
 
 /** For a call that releases locks: rejects an invalid option once the call has succeeded without it. */
-export async function checkOptionsAfter(
+export function checkOptionsAfter(
   ending: Promise<void>,
   called: keyof typeof endingCalls,
   options: unknown,
 ): Promise<void> {
-  await ending
-  checkOptions(called, options)
+  return ending.then(() => checkOptions(called, options))
 }
 
 function unknownOption(called: CallName, name: string): Error {
