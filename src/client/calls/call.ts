@@ -6,7 +6,7 @@
 // switches to a new cluster, the call is retried there, unless it is about a grant or session of the previous one.
 import { attemptMaxMs } from '../../base/timeouts.ts'
 import { backoffMs } from '../shared/backoff.ts'
-import { elapsedMs } from '../shared/clock.ts'
+import { elapsedMs, leftMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
 import { Denials } from './denials.ts'
 import { ExchangeError, reportsDenial, reportsWrongCluster, UnconfirmedDenialError } from './exchange.ts'
@@ -104,6 +104,15 @@ export interface CallResult<Result> {
   readonly mayBeDuplicate: boolean
 }
 
+interface AttemptLimits {
+  /** What remains of the call's timeout. */
+  readonly timeLeftMs: number
+  /** The time that the node has to respond, on top of a long poll. */
+  readonly responseMs: number
+}
+
+type Delivery = Pick<ExchangeRequest, 'endpoint' | 'callLimit' | 'signal'> & Pick<AttemptLimits, 'timeLeftMs'>
+
 interface Causes {
   readonly specific?: string
   /** A later timeout at the same endpoint. */
@@ -152,58 +161,24 @@ export class RetryingCall {
 
   /** Makes one attempt. Rejects if the timeout has expired, or with an error that ends the call at once. */
   async attempt(attempt: CallAttempt): Promise<AttemptOutcome> {
-    const { environment, endpoints } = this.#deps
+    const { environment } = this.#deps
     const { timeoutMs, signal } = this.#settings
     if (signal?.aborted === true) return { kind: 'aborted' }
     if (this.#isClusterReplaced) return this.#onClusterReplaced()
-    const cluster = this.#settings.cluster ?? (this.#settings.effect === 'none' ? null : endpoints.cluster)
     const sentAt = environment.clock.now()
     this.#startedAt ??= sentAt
-    const passedMs = this.#startedAt === sentAt ? 0 : elapsedMs({ from: this.#startedAt, to: sentAt })
-    if (passedMs >= timeoutMs) throw this.finalError()
-    // Every node can serve a stream, so keep that load off the leader.
-    if (attempt.isStream === true) this.#route.avoid ??= endpoints.leader
-    const endpoint =
-      this.#settings.endpoint ??
-      this.#denials?.next(endpoints.origins) ??
-      endpoints.next(this.#route, sentAt.monotonicMs)
-    this.#lastEndpoint = endpoint
+    const callLimit = { from: this.#startedAt, ms: timeoutMs }
+    const timeLeftMs = this.#startedAt === sentAt ? timeoutMs : leftMs(callLimit, sentAt)
+    if (timeLeftMs <= 0) throw this.finalError()
+    const endpoint = this.#chooseEndpoint(attempt, sentAt)
     const watch = this.#monitor(endpoint, attempt, signal)
+    const request = this.#requestOf(attempt, { endpoint, callLimit, timeLeftMs, signal: watch?.signal ?? signal })
     let isServed = false
-    // A request that cannot be retried gets the longer timeout even at the leader. So does a retry after a timeout, or
-    // a slow leader could never respond in time.
-    const isHurried = endpoints.isLeader(endpoint) && this.#settings.effect !== 'once' && !this.#hasTimedOut
-    const responseMaxMs = isHurried ? leaderMaxMs : attemptMaxMs
-    const payloadOf = ({ body, waitMs = 0 }: CallAttempt): Pick<ExchangeRequest, 'body' | 'timeoutMs'> => ({
-      body,
-      timeoutMs: this.#attemptMs({ waitMs, leftMs: timeoutMs - passedMs, responseMaxMs }),
-    })
-    const { shorten } = attempt
     try {
-      const response = await environment.exchange({
-        endpoint,
-        method: attempt.method,
-        path: attempt.path,
-        body: attempt.body,
-        cluster,
-        isStream: attempt.isStream,
-        timeoutMs: payloadOf(attempt).timeoutMs,
-        callLimit: { from: this.#startedAt, ms: timeoutMs },
-        deniedAt: this.#deniedAt,
-        asShortPoll: shorten && (() => payloadOf(shorten())),
-        signal: watch?.signal ?? signal,
-      })
-      if (endpoints.isForeign(endpoint, response) || reportsWrongCluster(response.body) || this.#isClusterReplaced)
-        return this.#onForeignResponse(endpoint, response)
-      this.cancelOpenPoll()
-      endpoints.recordResponse(endpoint, response)
+      const response = await environment.exchange(request)
+      if (this.#isForeign(endpoint, response)) return this.#onForeignResponse(endpoint, response)
       isServed = response.status < 500
-      if (this.#denials !== null && isServed && !reportsDenial(response.body)) this.#overrule(this.#denials)
-      this.#route.avoid = null
-      if (response.status >= 300) return this.#onProblem(endpoint, response)
-      this.#deniedAt = undefined
-      this.#checkName(endpoint, attempt, response)
-      return { kind: 'answered', response, sentAt, cluster: response.cluster ?? cluster }
+      return this.#onResponse(request, response, sentAt)
     } catch (error) {
       if (!(error instanceof ExchangeError)) throw error
       return this.#onFailure(endpoint, watch === null ? error : whyEnded(error, signal))
@@ -280,7 +255,61 @@ export class RetryingCall {
     )
   }
 
-  #checkName(endpoint: string, { method, path }: CallAttempt, { body }: ExchangeResponse): void {
+  #chooseEndpoint({ isStream }: CallAttempt, now: Instant): string {
+    const { endpoints } = this.#deps
+    // Every node can serve a stream, so keep that load off the leader.
+    if (isStream === true) this.#route.avoid ??= endpoints.leader
+    this.#lastEndpoint =
+      this.#settings.endpoint ?? this.#denials?.next(endpoints.origins) ?? endpoints.next(this.#route, now.monotonicMs)
+    return this.#lastEndpoint
+  }
+
+  #requestOf(attempt: CallAttempt, { endpoint, callLimit, timeLeftMs, signal }: Delivery): ExchangeRequest {
+    const { endpoints } = this.#deps
+    const { timeoutMs, effect } = this.#settings
+    const cluster = this.#settings.cluster ?? (effect === 'none' ? null : endpoints.cluster)
+    // A request that cannot be retried gets the longer timeout even at the leader. So does a retry after a timeout, or
+    // a slow leader could never respond in time.
+    const isHurried = endpoints.isLeader(endpoint) && effect !== 'once' && !this.#hasTimedOut
+    const responseMs = Math.min(
+      isHurried ? leaderMaxMs : attemptMaxMs,
+      Math.max(attemptMinMs, timeoutMs * attemptShare),
+    )
+    const limits = { timeLeftMs, responseMs }
+    const { method, path, body, isStream, shorten } = attempt
+    return {
+      endpoint,
+      method,
+      path,
+      body,
+      cluster,
+      isStream,
+      timeoutMs: timeoutOf(attempt, limits),
+      callLimit,
+      deniedAt: this.#deniedAt,
+      asShortPoll: shorten && (() => payloadOf(shorten(), limits)),
+      signal,
+    }
+  }
+
+  #isForeign(endpoint: string, response: ExchangeResponse): boolean {
+    const { endpoints } = this.#deps
+    return endpoints.isForeign(endpoint, response) || reportsWrongCluster(response.body) || this.#isClusterReplaced
+  }
+
+  #onResponse(request: ExchangeRequest, response: ExchangeResponse, sentAt: Instant): AttemptOutcome {
+    const { endpoint, cluster = null } = request
+    this.cancelOpenPoll()
+    this.#deps.endpoints.recordResponse(endpoint, response)
+    if (this.#denials !== null && response.status < 500 && !reportsDenial(response.body)) this.#overrule(this.#denials)
+    this.#route.avoid = null
+    if (response.status >= 300) return this.#onProblem(endpoint, response)
+    this.#deniedAt = undefined
+    this.#checkName(request, response)
+    return { kind: 'answered', response, sentAt, cluster: response.cluster ?? cluster }
+  }
+
+  #checkName({ endpoint, method, path }: ExchangeRequest, { body }: ExchangeResponse): void {
     const mismatch = findNameMismatch(method, path, body)
     if (mismatch === null) return
     this.mayBeDone = true
@@ -292,12 +321,6 @@ export class RetryingCall {
   #monitor(endpoint: string, { waitMs = 0 }: CallAttempt, signal: StopSignal | undefined): MonitoredExchange | null {
     if (this.#settings.effect !== 'repeatable' || this.#settings.endpoint !== undefined) return null
     return this.#deps.monitor?.watch(endpoint, { waits: waitMs > 0, signal }) ?? null
-  }
-
-  #attemptMs({ waitMs, leftMs, responseMaxMs }: { waitMs: number; leftMs: number; responseMaxMs: number }): number {
-    const { timeoutMs } = this.#settings
-    const responseMs = Math.min(responseMaxMs, Math.max(attemptMinMs, timeoutMs * attemptShare))
-    return Math.max(1, Math.floor(Math.min(leftMs, waitMs + responseMs)))
   }
 
   /** Whether the client has switched away from the cluster whose grant or session this call is about. */
@@ -408,6 +431,14 @@ export class RetryingCall {
     const isDenied = this.#denials.isFinal(this.#deps.endpoints.origins)
     return isDenied ? { kind: 'rejected', error: this.#denials.error } : { kind: 'failed' }
   }
+}
+
+function timeoutOf({ waitMs = 0 }: CallAttempt, { timeLeftMs, responseMs }: AttemptLimits): number {
+  return Math.max(1, Math.floor(Math.min(timeLeftMs, waitMs + responseMs)))
+}
+
+function payloadOf(attempt: CallAttempt, limits: AttemptLimits): Pick<ExchangeRequest, 'body' | 'timeoutMs'> {
+  return { body: attempt.body, timeoutMs: timeoutOf(attempt, limits) }
 }
 
 function causesText({ specific, timeout }: Causes): string {
