@@ -183,7 +183,7 @@ export class RetryingCall {
       if (!(error instanceof ExchangeError)) throw error
       return this.#onFailure(endpoint, watch === null ? error : whyEnded(error, signal))
     } finally {
-      watch?.end(isServed)
+      if (watch !== null) this.#deps.monitor?.end(watch, isServed)
     }
   }
 

@@ -34,21 +34,18 @@ const comparedMax = 2
 
 /** The monitoring of one exchange. */
 export interface MonitoredExchange {
-  /** Aborts when the caller's signal does, or when the node is considered failed. */
-  readonly signal: StopSignal
-  /** Must be called when the exchange ends. `isServed` says whether the response showed a working node. */
-  end(isServed: boolean): void
-}
-
-interface MonitoredCall {
+  readonly node: MonitoredNode
   /** Whether the call is a long poll, whose own timeout would expire too late to save its queue position. */
   readonly waits: boolean
+  readonly caller: StopSignal | undefined
+  /** Aborts when the caller's signal does, or when the node is considered failed. */
+  readonly signal: StopSignal
   readonly leave: () => void
 }
 
 interface MonitoredNode {
   readonly endpoint: string
-  readonly calls: TransientSet<MonitoredCall>
+  readonly calls: TransientSet<MonitoredExchange>
   timer: Timer | null
   probe: Probe | null
   intervalMs: number
@@ -74,25 +71,26 @@ export class NodeMonitor {
   watch(endpoint: string, { waits, signal }: { waits: boolean; signal: StopSignal | undefined }): MonitoredExchange {
     const node = this.#nodes.get(endpoint) ?? this.#addNode(endpoint)
     const stopper = new Stopper()
-    const call = { waits, leave: (): void => stopper.stop() }
+    const call = { node, waits, caller: signal, signal: stopper, leave: (): void => stopper.stop() }
     node.calls.add(call)
     signal?.addEventListener('abort', call.leave, { once: true })
     if (node.intervalMs > intervalMinMs) {
       node.intervalMs = intervalMinMs
       if (node.probe === null) this.#scheduleCheck(node)
     }
-    return {
-      signal: stopper,
-      end: (isServed) => {
-        signal?.removeEventListener('abort', call.leave)
-        node.hasServed ||= isServed
-        node.calls.delete(call)
-        if (node.calls.size > 0) return
-        this.#nodes.delete(endpoint)
-        node.timer?.cancel()
-        node.probe?.stop()
-      },
-    }
+    return call
+  }
+
+  /** Must be called when the exchange ends. `isServed` says whether the response showed a working node. */
+  end(call: MonitoredExchange, isServed: boolean): void {
+    const { node, caller, leave } = call
+    caller?.removeEventListener('abort', leave)
+    node.hasServed ||= isServed
+    node.calls.delete(call)
+    if (node.calls.size > 0) return
+    this.#nodes.delete(node.endpoint)
+    node.timer?.cancel()
+    node.probe?.stop()
   }
 
   #addNode(endpoint: string): MonitoredNode {

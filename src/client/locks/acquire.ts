@@ -11,6 +11,8 @@ import type { AcquireOptions, AdoptOptions, OnLost, TryAcquireOptions } from '..
 import { elapsedMs, marginMs } from '../shared/clock.ts'
 import type { ClientContext } from './context.ts'
 import { HeldGroup } from './group.ts'
+import type { LeaseEvents } from './held-lease.ts'
+import type { LeaseHandle } from '../renewal/lease-manager.ts'
 import { HeldLock } from './lock.ts'
 import { heldRunIn, ttlWithin, withHoldingDefaults } from '../shared/lock-options.ts'
 import type { GrantInfo, HeldLocks, LockKeeper, Validity } from './lock.ts'
@@ -258,20 +260,38 @@ export function lateGrantError(lock: string, token: number): Error {
 }
 
 function holdWithoutSession(context: ClientContext, grant: GrantInfo, granted: Validity): HeldLock {
-  const { leases, resources, options } = context
-  const { name: lock, token, ttlMs, onLost } = grant
-  const what = { kind: 'lock', lock, token } as const
-  const keeper: LockKeeper = {
-    session: undefined,
-    hold: ({ lost, revoked }, { sentAt, validForMs, before }) =>
-      leases.hold({ what, ttlMs, sentAt, validForMs, before, onLost, lost, revoked, late: options.onTrouble }),
-    isAlive: () => false,
-    orClosed: (error) => Promise.reject(error),
-    onEnd: () => {},
-  }
-  const held = new HeldLock(context, grant, granted, keeper)
-  resources.add(held)
+  const held = new HeldLock(context, grant, granted, new OwnLeaseKeeper(context, grant))
+  context.resources.add(held)
   return held
+}
+
+/** Keeps a lock alive with a lease of its own. */
+class OwnLeaseKeeper implements LockKeeper {
+  readonly session = undefined
+  readonly #context: ClientContext
+  readonly #grant: GrantInfo
+
+  constructor(context: ClientContext, grant: GrantInfo) {
+    this.#context = context
+    this.#grant = grant
+  }
+
+  hold({ lost, revoked }: LeaseEvents, { sentAt, validForMs, before }: Validity): LeaseHandle {
+    const { leases, options } = this.#context
+    const { name: lock, token, ttlMs, onLost } = this.#grant
+    const what = { kind: 'lock', lock, token } as const
+    return leases.hold({ what, ttlMs, sentAt, validForMs, before, onLost, lost, revoked, late: options.onTrouble })
+  }
+
+  isAlive(): boolean {
+    return false
+  }
+
+  orClosed(error: unknown): Promise<void> {
+    return Promise.reject(error)
+  }
+
+  onEnd(): void {}
 }
 
 const minDefaultMs = 100

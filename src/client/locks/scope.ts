@@ -13,8 +13,23 @@ export type CallerSignal = StopSignal & { readonly reason?: unknown }
 /** The options of a call that may be nested in another call. */
 export type Nested<Options> = Omit<Options, 'signal'> & { readonly signal?: CallerSignal | undefined }
 
+/** The signal of one call, which remembers why the call was first canceled. */
+class ScopedCall extends Stopper {
+  error: HoldfastError | null = null
+
+  cancel(error: HoldfastError): void {
+    this.error ??= error
+    this.stop()
+  }
+
+  /** Cancels the call when `caller` aborts. Returns the function that unsubscribes. */
+  follow(caller: CallerSignal): () => void {
+    return listenTo(caller, () => this.cancel(aborted(caller)))
+  }
+}
+
 export class Scope {
-  readonly #calls = new TransientSet<(error: HoldfastError) => void>()
+  readonly #calls = new TransientSet<ScopedCall>()
   #endReason: (() => HoldfastError) | null = null
   #idle: (() => void)[] = []
 
@@ -35,7 +50,7 @@ export class Scope {
   end(why: () => HoldfastError): void {
     if (this.#endReason !== null) return
     this.#endReason = why
-    for (const cancel of this.#calls) cancel(why())
+    for (const call of this.#calls) call.cancel(why())
   }
 
   /**
@@ -45,23 +60,17 @@ export class Scope {
   async run<Result>(caller: CallerSignal | undefined, call: (signal: StopSignal) => Promise<Result>): Promise<Result> {
     this.throwIfEnded()
     if (caller?.aborted === true) throw aborted(caller)
-    const stopper = new Stopper()
-    let reason: HoldfastError | null = null
-    const giveUp = (error: HoldfastError): void => {
-      reason ??= error
-      stopper.stop()
-    }
-    const onAbort = (): void => giveUp(aborted(caller))
-    const leave = caller === undefined ? () => {} : listenTo(caller, onAbort)
-    this.#calls.add(giveUp)
+    const scoped = new ScopedCall()
+    const leave = caller === undefined ? null : scoped.follow(caller)
+    this.#calls.add(scoped)
     try {
-      return await call(stopper)
+      return await call(scoped)
     } catch (error) {
       // For a canceled call, report the cancellation instead of the call's own error.
-      throw reason ?? error
+      throw scoped.error ?? error
     } finally {
-      leave()
-      this.#calls.delete(giveUp)
+      leave?.()
+      this.#calls.delete(scoped)
       this.#notifyIdle()
     }
   }

@@ -15,16 +15,14 @@ t.test('a probe on a stale connection is retried, unless no call is waiting any 
     [false, 1],
   ] as const) {
     const environment = new VirtualEnvironment(() => ({ fails: 'lost', wasStale: true, afterMs: 100 }))
-    const watch = new NodeMonitor(environment, { origins: [] }).watch('http://a:7101', {
-      waits: true,
-      signal: undefined,
-    })
+    const monitor = new NodeMonitor(environment, { origins: [] })
+    const watch = monitor.watch('http://a:7101', { waits: true, signal: undefined })
     await environment.pass(250)
     t.equal(environment.sent.length, 1)
-    if (!waits) watch.end(false)
+    if (!waits) monitor.end(watch, false)
     await environment.pass(400)
     t.equal(environment.sent.length, probes)
-    watch.end(false)
+    monitor.end(watch, false)
   }
 })
 
