@@ -79,6 +79,8 @@ export class MuxConnection {
   /** The number of calls that the node has served. */
   #successes = 0
   #writeBuffer = ''
+  /** The cluster that the last request named, and its field in a line. */
+  #named: { readonly cluster: string | null; readonly field: string } = { cluster: null, field: '' }
   /** The number of chunks received so far. */
   #chunksReceived = 0
   #cluster: string | null = null
@@ -194,7 +196,7 @@ export class MuxConnection {
   #ping(): number {
     const unread = Math.min(this.#pending.size, this.#lastId - this.#lastPingId)
     this.#lastPingId = ++this.#lastId
-    this.#write(lineOf(this.#lastPingId, { method: 'GET', path: '/readyz' }))
+    this.#write(this.#lineOf(this.#lastPingId, { method: 'GET', path: '/readyz' }))
     return unread
   }
 
@@ -223,7 +225,16 @@ export class MuxConnection {
 
   #writeCall(id: number, request: ExchangeRequest): void {
     if (request.asShortPoll !== undefined) this.#monitor.start()
-    this.#write(lineOf(id, request))
+    this.#write(this.#lineOf(id, request))
+  }
+
+  /** The method and the path need no escaping (see `isMultiplexed`), and serializing the whole line would take a third longer. */
+  #lineOf(id: number, request: Pick<ExchangeRequest, 'method' | 'path' | 'body' | 'cluster'>): string {
+    const { method, path, body, cluster = null } = request
+    if (cluster !== this.#named.cluster)
+      this.#named = { cluster, field: cluster === null ? '' : `,"cluster":${JSON.stringify(cluster)}` }
+    const bodyField = body === undefined ? '' : `,"body":${JSON.stringify(body)}`
+    return `{"id":${id},"method":"${method}","path":"${path}"${this.#named.field}${bodyField}}\n`
   }
 
   /** Buffers the line, so that all lines of one event loop turn are sent in one write. */
@@ -343,12 +354,4 @@ export class MuxConnection {
     if (keeps) this.#socket.ref()
     else this.#socket.unref()
   }
-}
-
-/** The method and the path need no escaping (see `isMultiplexed`), and serializing the whole line would take a third longer. */
-function lineOf(id: number, request: Pick<ExchangeRequest, 'method' | 'path' | 'body' | 'cluster'>): string {
-  const { method, path, body, cluster = null } = request
-  const clusterField = cluster === null ? '' : `,"cluster":${JSON.stringify(cluster)}`
-  const bodyField = body === undefined ? '' : `,"body":${JSON.stringify(body)}`
-  return `{"id":${id},"method":"${method}","path":"${path}"${clusterField}${bodyField}}\n`
 }

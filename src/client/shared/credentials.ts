@@ -132,7 +132,8 @@ export class Credentials {
 
   /** Calls `proceed` when the key and the extra headers are current, or their files take too long to read. */
   beforeRequest(proceed: () => void): void {
-    this.#reloader.whenCurrent(this.#perRequest, rereadMs, proceed)
+    if (this.#perRequest.length === 0) proceed()
+    else this.#reloader.whenCurrent(this.#perRequest, rereadMs, proceed)
   }
 
   /** The same for `tlsOptions`. */
