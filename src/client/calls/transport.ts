@@ -49,6 +49,7 @@ const stallMs = 10_000
 const probeGraceMs = 50
 /** Any response will do. The path is within the API, because a proxy may treat other paths differently from calls. */
 const probePath = '/v1/access'
+const multiplexedPath = /^\/v1\/(?:locks|sessions)(?:\/[\w%/?=&:.~!*'()+-]*)?$/
 
 /** Sends exchanges to one endpoint, over the multiplexed connection or plain HTTP. */
 class Transport {
@@ -308,7 +309,7 @@ function refuseUnsentCalls(connection: MuxConnection, cause: Error): void {
  * written into the line without escaping.
  */
 function isMultiplexed({ method, path }: ExchangeRequest): boolean {
-  return method !== 'GET' && /^\/v1\/(?:locks|sessions)(?:\/[\w%/?=&:.~!*'()+-]*)?$/.test(path)
+  return method !== 'GET' && multiplexedPath.test(path)
 }
 
 /** The failure for an address that is not trusted with the key. The call continues at another endpoint. */

@@ -9,7 +9,7 @@
 // was clear. The renewal thread clears the flag and then reads every slot. A set flag therefore always has a collection
 // ahead of it. The thread also collects before it handles a response or most messages, such as the periodic ping.
 import { leftMs } from '../shared/clock.ts'
-import type { Instant } from '../shared/clock.ts'
+import type { Clock, Instant } from '../shared/clock.ts'
 import type { LeaseToRenew, ToRenewer } from './messages.ts'
 
 /** How long after the first slot is filled the thread collects them all. */
@@ -42,11 +42,13 @@ export class HoldSlots {
   }
 
   /** Takes a message of the user's thread. Returns the text to post, or null if nothing needs to be posted. */
-  encode(message: ToRenewer, now: Instant): string | null {
+  encode(message: ToRenewer, clock: Clock): string | null {
     if (message.kind === 'forget' && this.#takeTicket(message.id)) return null
     // A slot can overtake earlier messages. After `moved`, its lease would then count as one of the previous cluster.
     this.#hasMoved ||= message.kind === 'moved'
-    if (message.kind !== 'hold' || this.#hasMoved || !this.#fill(message.lease, now)) return JSON.stringify(message)
+    if (message.kind !== 'hold' || this.#hasMoved) return JSON.stringify(message)
+    const now = clock.now()
+    if (!this.#fill(message.lease, now)) return JSON.stringify(message)
     return Atomics.exchange(this.#tickets, slotCount, 1) === 0 ? `${now.monotonicMs + collectAfterMs}` : null
   }
 

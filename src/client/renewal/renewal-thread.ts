@@ -161,7 +161,7 @@ function connectToThread(
     origin: isBunOrDeno ? readOrigin(localClocks) : null,
   })
   const post = (message: ToRenewer): void => {
-    const text = slots.encode(message, systemClock.now())
+    const text = slots.encode(message, systemClock)
     if (text !== null) port1.postMessage(text)
   }
   let hasStarted = false

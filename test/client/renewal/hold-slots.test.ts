@@ -22,7 +22,8 @@ function openPort() {
   const read = (text: string) => (announcedTime(text) !== null ? receiver.collect() : receiver.decode(text))
   return {
     queue,
-    send: (message: ToRenewer) => queue.push(...[sender.encode(message, now)].filter((text) => text !== null)),
+    send: (message: ToRenewer) =>
+      queue.push(...[sender.encode(message, { now: () => now })].filter((text) => text !== null)),
     receive: (count = Infinity) => queue.splice(0, count).flatMap(read),
     /** Skips the announcements, as if the thread's timer had not fired yet. */
     receiveAtOnce: () => queue.splice(0).flatMap((text) => (announcedTime(text) !== null ? [] : receiver.decode(text))),
@@ -148,7 +149,7 @@ t.test('a real thread that collects while slots are reused gets every held lock,
   t.teardown(() => thread.terminate())
   await once(thread, 'message')
   const send = (message: ToRenewer) => {
-    const text = slots.encode(message, now)
+    const text = slots.encode(message, { now: () => now })
     if (text !== null) thread.postMessage(text)
   }
   const held = new Map<number, ToRenewer>()
