@@ -41,7 +41,8 @@ case $verb in
     ;;
   up | restore | start | add | replace)
     # A node that joins running nodes uses their build.
-    [[ -f $program && -f $root/build/bundled/node/start.js ]] && node "$program" is-running || setup
+    [[ -d $HOLDFAST_FOLDER && -f $program && -f $root/build/bundled/node/start.js ]] &&
+      node "$program" is-running || setup
     ;;
   restart) setup || fail 'the build failed, so no node was restarted' ;;
   *) [[ -f $program ]] || setup --local-cluster-only ;;
