@@ -396,6 +396,7 @@ export const suites = [
     part: 'cluster',
     directory: 'console/',
     needs: [chromium],
+    releaseNeeds: [debian('nginx')],
   },
   {
     name: 'site',
