@@ -47,7 +47,9 @@ export function emitEndEvent(
 ): void {
   if (isUnclaimed(state, grant)) return
   const type = isCooldown(grant) ? 'rested' : eventTypeByEndReason[endedBy]
-  state.events.push(rawEventOf(state, type, grant, endedBy, reason, isForced))
+  const event = rawEventOf(state, type, grant, endedBy, reason)
+  event.isForced = isForced
+  state.events.push(event)
 }
 
 /** Call when a grant that watchers have seen becomes unclaimed. For them, it ends now. */
@@ -66,7 +68,6 @@ export function rawEventOf(
   request: Request,
   endedBy: GrantEndReason | null = null,
   reason: string | null = null,
-  isForced = false,
 ): RawEvent {
   const { lock, token } = request
   return {
@@ -83,7 +84,7 @@ export function rawEventOf(
     metadata: token === null ? null : request.metadata,
     endedBy,
     reason,
-    isForced,
+    isForced: false,
   }
 }
 
