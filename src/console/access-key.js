@@ -21,6 +21,11 @@ export function storeKey(key) {
   else sessionStorage.setItem(item, key)
 }
 
+/** @param {import('./responses.d.ts').Caller} caller */
+export function mayReadAll({ rights }) {
+  return rights.read.includes('*')
+}
+
 /**
  * Whether the caller has the `operate` permission. Only controls which buttons appear; the node authorizes each call.
  * @param {import('./responses.d.ts').Caller} caller

@@ -10,7 +10,10 @@ const timeoutMs = 10_000
  */
 let cluster = null
 
-/** A failed API call. `code` is the API's error code, `unreachable` if no node responded, or `incomplete` if only some calls of an action succeeded. */
+/**
+ * A failed API call. `code` is the API's error code, `unreachable` if no node responded, `incomplete` if only some calls
+ * of an action succeeded, or `changed` if an action was not sent because its target had changed.
+ */
 export class ApiError extends Error {
   /** @param {{ code: string, detail: string, reason?: string }} problem */
   constructor({ code, detail, reason }) {

@@ -1,7 +1,8 @@
 // The cluster overview page. Problems come first: warnings, expiring certificates, pauses, deadlocks, idle partitions and
 // failed jobs. The members follow, and then the load.
 import { html } from './preact.js'
-import { badge, bar, Card, definitionList, empty, loaded, Title } from './components.js'
+import { mayReadAll } from './access-key.js'
+import { badge, bar, Card, definitionList, empty, loaded, Title, uncheckedCard } from './components.js'
 import { copyable } from './copy-button.js'
 import { Deadlocks } from './deadlocks.js'
 import { duration, number, pluralize, size } from './format.js'
@@ -33,21 +34,14 @@ export function ClusterPage({ cluster: live, caller }) {
       (cluster) => html`
         ${warnings(cluster).map((warning) => html`<p class="notice warn">${warning}</p>`)}
         <${ExpiringCertificates} ...${cluster} />
-        <${Pauses} caller=${caller} />
-        <${Deadlocks} />
-        <${IdlePartitions} />
-        <${FailedJobs} />
-        <${Members} cluster=${cluster} />
-        ${cluster.access.mode !== 'open' && html`<${Quotas} />`}
-        <${Totals} ...${cluster} />
-        <${Card} title="Most contended locks" note=${html`<a href=${contendedLink}>View all</a>`}>
-          ${cluster.totals?.waiting === 0 ? empty(noWaiters) : html`<${ContendedLocks} />`}
-        <//>
+        ${cluster.isLoaded === false ? null : html`<${Pauses} caller=${caller} /><${Deadlocks} /><${IdlePartitions} /><${FailedJobs} />`}
+        <${Members} cluster=${cluster} isCurrent=${known !== null} />
+        <${Load} cluster=${cluster} caller=${caller} />
         ${definitionList({
           'Preferred leaders': cluster.preferredLeaders?.join(', ') || null,
           Term: number(cluster.term),
-          'Commit index': number(cluster.commitIndex),
-          'Cluster version': cluster.version,
+          'Commit index': cluster.isLoaded === false ? 'unknown' : number(cluster.commitIndex),
+          'Cluster version': cluster.version ?? 'unknown',
           'Access control': { open: 'off', report: 'report only', require: 'enforced' }[cluster.access.mode],
           'Cluster ID': cluster.clusterId && copyable(cluster.clusterId, 'cluster ID'),
         })}
@@ -74,11 +68,21 @@ function faultTolerance(cluster) {
     : badge('warn', 'no fault tolerance', 'The cluster loses quorum if one more voter fails')
 }
 
-/** @param {Cluster} cluster */
-function Totals({ totals, memory }) {
+/** @param {{ cluster: Cluster, caller: Caller }} props */
+function Load({ cluster: { access, totals, memory }, caller }) {
   if (totals === undefined || memory === undefined) return null
-  const { held, waiting, sessions } = totals
-  const { usedBytes, limitBytes } = memory
+  return html`
+    ${access.mode !== 'open' && html`<${Quotas} />`}
+    ${mayReadAll(caller) ? null : html`<p class="quiet preface">These totals count the whole cluster, including what this key cannot read.</p>`}
+    <${Totals} totals=${totals} memory=${memory} />
+    <${Card} title="Most contended locks" note=${html`<a href=${contendedLink}>View all</a>`}>
+      ${totals.waiting === 0 ? empty(noWaiters) : html`<${ContendedLocks} />`}
+    <//>
+  `
+}
+
+/** @param {Required<Pick<Cluster, 'totals' | 'memory'>>} props */
+function Totals({ totals: { held, waiting, sessions }, memory: { usedBytes, limitBytes } }) {
   return html`<div class="totals">
     <a class="card" href="#/locks">Holders <b>${number(held)}</b></a>
     <a class="card" href=${contendedLink}>Waiters <b>${number(waiting)}</b></a>
@@ -93,10 +97,10 @@ function Totals({ totals, memory }) {
 /** Lists the failed and overdue jobs, most recent first. Hidden if all jobs were checked and there are none. */
 function FailedJobs() {
   const live = useJobs({}, { onlyFailed: true })
-  const { data, failure } = live
-  if (data === null && failure === null) return html`<p class="visually-hidden loading">Loading</p>`
-  if (data?.jobs.length === 0 && data.cursor === null) return null
-  return html`<${Card} title="Failed and overdue jobs" note=${html`<a href="#/jobs?only=failed">View all</a>`}>
+  const title = 'Failed and overdue jobs'
+  if (live.data === null) return uncheckedCard(title, live)
+  if (live.data.jobs.length === 0 && live.data.cursor === null) return null
+  return html`<${Card} title=${title} note=${html`<a href="#/jobs?only=failed">View all</a>`}>
     ${loaded(live, ({ jobs, cursor, searched }) => {
       const latest = jobs.toSorted((a, b) => troubleTime(b) - troubleTime(a)).slice(0, rowsShown)
       const partial = cursor && `Only the first ${number(searched)} jobs by name were checked.`
@@ -109,7 +113,7 @@ function FailedJobs() {
 }
 
 function ContendedLocks() {
-  return loaded(useLocks({ only: 'contended' }, locksRankedMax), ({ locks: all, cursor }) => {
+  return loaded(useLocks({ only: 'contended', cursor: null }, locksRankedMax), ({ locks: all, cursor }) => {
     // The candidates of an election wait by design.
     const locks = all.filter((lock) => !isElection(lock))
     if (all.length === 0) return empty(noWaiters)
@@ -152,7 +156,7 @@ function warnings(cluster) {
     if (slowness) all.push(`${id} is slower than the other members (cause: ${slowness}).`)
     if (reachable && lag > severeLagEntries) all.push(`${id} is ${number(lag)} log entries behind the leader.`)
   }
-  if (memory !== undefined && memory.limitBytes !== null && memory.usedBytes > 0.9 * memory.limitBytes)
+  if (memory?.limitBytes && memory.usedBytes > 0.9 * memory.limitBytes)
     all.push('Memory use is above 90% of the limit. At the limit, the cluster rejects new locks and sessions.')
   if (digest !== null && digest.differences > 0)
     all.push(

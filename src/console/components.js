@@ -3,6 +3,7 @@ import { html } from './preact.js'
 import { CopyButton } from './copy-button.js'
 import { sentence } from './format.js'
 import { linkTo } from './router.js'
+import { unlessStale } from './staleness.js'
 
 /** @import { View } from './preact.js' */
 /** @typedef {'good' | 'warn' | 'bad' | 'plain'} Tone */
@@ -37,16 +38,28 @@ export function Card({ title, note, tone, children }) {
 }
 
 /**
- * Renders the loaded data, or else a loading indicator or the error.
+ * Renders the loaded data, or else a loading indicator or the error. Data that could not be reloaded gets a warning, unless
+ * the outage banner already gives one.
  * @template Data
  * @param {import('./live.js').Live<Data>} live
  * @param {(data: Data) => View} show
  */
 export function loaded({ data, failure }, show) {
-  if (data !== null) return show(data)
-  return failure === null
-    ? html`<p class="empty loading">Loading</p>`
-    : empty(`Could not load this data. ${sentence(failure.message)}`)
+  if (data === null && failure === null) return html`<p class="empty loading">Loading</p>`
+  if (data === null) return empty(sentence('Could not load this data', failure?.message ?? ''))
+  const warning =
+    failure && html`<p class="notice warn">${sentence('This data may be out of date', failure.message)}</p>`
+  return [unlessStale(warning, null), show(data)]
+}
+
+/**
+ * Stands in for a card that is hidden while all is well, so that a failed check does not look like a passed one.
+ * @param {string} title
+ * @param {import('./live.js').Live<unknown>} live
+ */
+export function uncheckedCard(title, { failure }) {
+  if (failure === null) return html`<p class="visually-hidden loading">Loading</p>`
+  return html`<${Card} title=${title}>${empty(sentence('Could not load this data', failure.message))}<//>`
 }
 
 /**
@@ -68,6 +81,12 @@ export function badge(tone, text, hint) {
   return html`<span class="badge ${tone}" title=${hint}>${text}</span>`
 }
 
+/** A badge for the state of a holder or worker, which is never green in stale data. @type {typeof badge} */
+export function healthBadge(tone, text, hint) {
+  const fresh = badge(tone, text, hint)
+  return tone === 'good' ? unlessStale(fresh, badge('plain', 'unknown', `Before the outage: ${text}`)) : fresh
+}
+
 /** A decorative progress bar. Adjacent text must state the same value. @param {number} share from 0 to 1 */
 export function bar(share) {
   return html`<span class="bar"><span style=${{ width: `${Math.min(100, 100 * share)}%` }}></span></span>`
@@ -79,6 +98,11 @@ export function bar(share) {
  */
 export function Name({ text }) {
   return html`<bdi>${text.split(/(?<=\/)/).map((part, index) => [index === 0 ? null : html`<wbr />`, part])}</bdi>`
+}
+
+/** @param {string} text */
+export function quoted(text) {
+  return html`<q><${Name} text=${text} /></q>`
 }
 
 /** Run names are often dates, which must not wrap at their hyphens. @param {string} name */
@@ -96,9 +120,9 @@ export function lockLink(name, page = 'lock') {
  * @param {string | null} [name]
  */
 export function sessionLink(id, name) {
-  return id === null
-    ? null
-    : html`<a href=${linkTo('session', { id })}><${Name} text=${name?.trim() ? name : id} /></a>`
+  if (id === null) return null
+  const text = name?.trim() ? html`<${Name} text=${name} />` : html`<bdi class="id">${id}</bdi>`
+  return html`<a href=${linkTo('session', { id })}>${text}</a>`
 }
 
 /** Renders a definition list, omitting null values. @param {Record<string, View>} all */
@@ -113,6 +137,13 @@ export function definitionList(all) {
         </div>`,
     )}
   </dl>`
+}
+
+/** Metadata in at most two lines. @param {object | null} metadata */
+export function metadataText(metadata) {
+  if (metadata === null) return null
+  const text = JSON.stringify(metadata)
+  return html`<code class="clipped" title=${text}><${Name} text=${text} /></code>`
 }
 
 /** @param {{ metadata: object | null }} props */

@@ -30,12 +30,14 @@ export function CopyButton({ text, label }) {
 }
 
 /**
- * Renders a value followed by its copy button.
+ * Renders an ID or a token, followed by its copy button.
  * @param {string | number} value
  * @param {string} label
  */
 export function copyable(value, label) {
-  return html`<span class="copyable"><bdi>${value}</bdi><${CopyButton} text=${String(value)} label=${label} /></span>`
+  return html`<span class="copyable"
+    ><bdi class="id">${value}</bdi><${CopyButton} text=${String(value)} label=${label}
+  /></span>`
 }
 
 /** Returns whether the text was copied. @param {string} text */

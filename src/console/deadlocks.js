@@ -1,39 +1,52 @@
 // The cards that point out suspected deadlocks, on the overview and on the page of each lock in a cycle.
 import { html } from './preact.js'
-import { badge, Card, lockLink } from './components.js'
+import { badge, Card, lockLink, sessionLink, uncheckedCard } from './components.js'
 import { duration } from './format.js'
 import { ownerName } from './holders.js'
 import { useLive } from './live.js'
-import { table } from './table.js'
+import { pagedTable } from './table.js'
 
+/** @typedef {import('./responses.d.ts').Deadlocks['deadlocks'][number]['waits']} Waits */
+
+const incomplete = 'The search for deadlocks stopped at its limit, so there may be some that are not shown.'
 const advice = 'Unrelated tasks can share an owner name. If these waits do not end, revoke one of the locks.'
 
-/** Hidden while there is none. @param {{ lock?: string }} props `lock`: shows only the cycles through this lock */
-export function Deadlocks({ lock }) {
+/** Hidden while there is none. @param {{ lock?: string | null }} props `lock`: shows only the cycles through this lock */
+export function Deadlocks({ lock = null }) {
   /** @type {import('./live.js').Live<import('./responses.d.ts').Deadlocks>} */
-  const { data } = useLive((read) => read('v1/deadlocks'), [], { hasEvents: false })
-  const cycles = data?.deadlocks.filter(({ waits }) => lock === undefined || waits.some((wait) => wait.lock === lock))
-  return cycles?.map(
-    ({ waits }) =>
-      html`<${Card} title="Suspected deadlock" note=${badge('bad', `${waits.length} owners wait for each other`)}>
-        ${table(
-          {
-            label: 'Suspected deadlock',
-            rows: waits.slice(0, 20),
-            keyOf: ({ waiter }) => JSON.stringify(waiter),
-            count: waits.length,
-          },
-          [
-            { title: 'Waiter', cell: ({ waiter }) => html`<b>${ownerName(waiter)}</b>` },
-            {
-              title: 'Waits for',
-              cell: (wait) => html`${lockLink(wait.lock)}${wait.behind && html` (behind ${ownerName(wait.behind)})`}`,
-            },
-            { title: 'Held by', cell: ({ holder }) => ownerName(holder) },
-            { title: 'Wait time', kind: 'number', cell: ({ waitedMs }) => duration(waitedMs) },
-          ],
-        )}
-        <p class="more">${advice}</p>
-      <//>`,
-  )
+  const live = useLive((read) => read('v1/deadlocks', { lock }), [lock], { hasEvents: false })
+  if (live.data === null) return uncheckedCard('Suspected deadlocks', live)
+  const { deadlocks, isPartial } = live.data
+  return [
+    deadlocks.map(({ waits }, index) => cycleCard(waits, `deadlock-${index + 1}`)),
+    isPartial ? html`<p class="notice plain">${incomplete}</p>` : null,
+  ]
+}
+
+/**
+ * @param {Waits} waits
+ * @param {string} param
+ */
+function cycleCard(waits, param) {
+  const label = 'Suspected deadlock'
+  return html`<${Card} title=${label} note=${badge('bad', `${waits.length} owners wait for each other`)}>
+    ${pagedTable({ label, param, rows: waits, keyOf: ({ waiter }) => JSON.stringify(waiter) }, [
+      { title: 'Waiter', cell: ({ waiter }) => partyName(waiter) },
+      {
+        title: 'Waits for',
+        cell: ({ lock, behind }) => [lockLink(lock), behind && [' behind ', partyName(behind)]],
+      },
+      { title: 'Held by', cell: ({ holder }) => partyName(holder) },
+      { title: 'Wait time', kind: 'number', cell: ({ waitedMs }) => duration(waitedMs) },
+    ])}
+    <p class="more">${advice}</p>
+  <//>`
+}
+
+/** Replicas have the same name, so only their sessions tell them apart. @param {Waits[number]['waiter']} party */
+function partyName(party) {
+  if (party.session === null) return ownerName(party)
+  return (party.owner ?? party.identity)
+    ? [ownerName(party), ' ', sessionLink(party.session)]
+    : sessionLink(party.session)
 }

@@ -1,10 +1,10 @@
 // The elections page: lists locks whose holders or candidates proclaim a value with `client.elect` or `holdfast elect`.
 import { html } from './preact.js'
-import { Card, empty, loaded, lockLink, Name, Title } from './components.js'
+import { Card, loaded, lockLink, Name, Title } from './components.js'
 import { CopyButton } from './copy-button.js'
 import { number } from './format.js'
 import { heldFor, holderNames } from './holders.js'
-import { pageParams, Pager, Search, useLocks } from './lists.js'
+import { emptyList, NamePager, pageParams, Search, useLocks } from './lists.js'
 import { withheldBadge } from './pauses.js'
 import { table } from './table.js'
 
@@ -14,13 +14,12 @@ import { table } from './table.js'
 export function ElectionsPage({ query }) {
   const { prefix, cursor } = pageParams(query)
   const live = useLocks({ prefix, cursor, only: 'campaigns' })
-  const none = prefix
-    ? empty('No matching elections have a leader.')
-    : empty('No elections have a leader.', 'holdfast elect scheduler --value here -- sleep 60')
+  const command = 'holdfast elect scheduler --value here -- sleep 60'
+  const none = emptyList(`No ${prefix ? 'matching ' : ''}elections have a leader.`, { prefix, cursor }, command)
   return html`
     <${Title} text="Elections"><${Search} prefix=${prefix} /><//>
     <${Card}>${loaded(live, ({ locks }) => (locks.length === 0 ? none : electionTable(locks)))}<//>
-    <${Pager} cursor=${cursor} next=${live.data?.cursor} />
+    <${NamePager} next=${live.data?.cursor} />
   `
 }
 

@@ -67,8 +67,11 @@ export function timestamp(time) {
   return timestamps.format(new Date(time))
 }
 
-/** Turns the `detail` of an API error into a standalone sentence. @param {string} detail */
-export function sentence(detail) {
-  const text = detail.replace(/^nothing was \w+: /, '').replace(/\.$/, '')
-  return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`
+/**
+ * Makes a sentence of the `detail` of an API error. A detail may start with a name, so it cannot be capitalized.
+ * @param {string} opening
+ * @param {string} detail
+ */
+export function sentence(opening, detail) {
+  return `${opening}: ${detail.replace(/^nothing was \w+: /, '').replace(/\.$/, '')}.`
 }

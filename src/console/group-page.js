@@ -1,20 +1,18 @@
 // The page of one partition group: the partitions that are not running and why, the workers, and the assignment.
 import { html } from './preact.js'
-import { Card, empty, loaded, Name, sessionLink, Title } from './components.js'
+import { Card, empty, healthBadge, loaded, Name, sessionLink, Title } from './components.js'
 import { duration, number, pluralize } from './format.js'
 import { ownerName, withheldUntil } from './holders.js'
 import { useLive } from './live.js'
 import { runningBadge } from './partitions-page.js'
 import { PauseButton, pausedBadge, PauseNotice } from './pauses.js'
 import { linkTo } from './router.js'
-import { healthBadge } from './staleness.js'
-import { collator, table } from './table.js'
+import { collator, pagedTable } from './table.js'
 
 /** @import { Tone } from './components.js' */
 /** @import { Caller, Group } from './responses.d.ts' */
 /** @typedef {Group['partitions'][number]} Partition */
 
-const rowsShown = 200
 const namesShown = 5
 
 /** @type {Record<Partition['state'], [Tone, string]>} */
@@ -76,8 +74,7 @@ function NoWorkers({ group, partitionCount, notRunning }) {
 /** @param {Group} group */
 function NotRunning({ group, partitions, partitionCount, notRunning, paused = 0, workers }) {
   if (notRunning + paused === 0) return null
-  const affected = partitions.filter(({ state }) => state !== 'running')
-  const rows = firstRows(affected)
+  const rows = byName(partitions.filter(({ state }) => state !== 'running'))
   const title = paused === 0 ? 'Not running' : notRunning === 0 ? 'Paused' : 'Paused or not running'
   const unnamed = partitionCount - partitions.length
   // A worker whose work hangs no longer holds the partition's lock.
@@ -89,7 +86,7 @@ function NotRunning({ group, partitions, partitionCount, notRunning, paused = 0,
     ${
       rows.length === 0
         ? null
-        : table({ label: title, rows, keyOf: ({ partition }) => partition, count: affected.length }, [
+        : pagedTable({ label: title, param: 'stopped', rows, keyOf: ({ partition }) => partition }, [
             { title: 'Partition', cell: (row) => partitionLink(group, row) },
             { title: 'State', kind: 'unlabeled', cell: stateBadge },
             { title: 'Worker', cell: workerName },
@@ -121,13 +118,12 @@ function explanation({ state, withheldBy, cause, ...partition }) {
 
 /** @param {Group} group */
 function Workers({ workers }) {
-  const rows = workers.slice(0, rowsShown)
   const names = (/** @type {readonly string[]} */ list) =>
     list.length === 0
       ? null
       : html`<${Name} text=${`${list.length === 1 ? 'partition' : 'partitions'} ${list.join(', ')}`} />`
   return html`<${Card} title=${pluralize(workers.length, 'worker')}>
-    ${table({ label: 'Workers', rows, keyOf: ({ session }) => session, count: workers.length }, [
+    ${pagedTable({ label: 'Workers', param: 'workers', rows: workers, keyOf: ({ session }) => session }, [
       { title: 'Worker', cell: (worker) => html`<b>${ownerName(worker)}</b>` },
       {
         title: 'State',
@@ -143,7 +139,7 @@ function Workers({ workers }) {
             ? pluralize(failing.length + unnamedFailing, 'partition')
             : names(failing),
       },
-      ...(rows.some(({ cause }) => cause !== undefined) ? [lastError] : []),
+      ...(workers.some(({ cause }) => cause !== undefined) ? [lastError] : []),
       { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
       { title: 'Member for', kind: 'number minor', cell: ({ joinedMs }) => duration(joinedMs) },
       {
@@ -158,6 +154,7 @@ function Workers({ workers }) {
 /** @type {import('./table.js').Column<Group['workers'][number]>} */
 const lastError = {
   title: 'Cause',
+  kind: 'detail',
   hint: 'Why the first of these partitions last failed',
   cell: ({ cause }) => cause ?? null,
 }
@@ -166,12 +163,12 @@ const lastError = {
 function Running({ group, partitions, partitionCount, paused }) {
   const running = partitions.filter(({ state }) => state === 'running')
   if (running.length === 0) return null
-  const content = { label: 'Running', rows: firstRows(running), count: running.length }
+  const content = { label: 'Running', param: 'running', rows: byName(running) }
   return html`<${Card}
     title=${paused ? 'Running and not paused' : 'Running'}
     note=${`${number(running.length)} of ${number(partitionCount)}`}
   >
-    ${table({ ...content, keyOf: ({ partition }) => partition }, [
+    ${pagedTable({ ...content, keyOf: ({ partition }) => partition }, [
       { title: 'Partition', cell: (row) => partitionLink(group, row) },
       { title: 'Worker', cell: ({ holder }) => holder && ownerName(holder) },
       { title: 'Held for', kind: 'number', cell: ({ holder }) => holder && duration(holder.heldMs) },
@@ -180,8 +177,8 @@ function Running({ group, partitions, partitionCount, paused }) {
 }
 
 /** @param {readonly Partition[]} partitions */
-function firstRows(partitions) {
-  return partitions.toSorted((a, b) => collator.compare(a.partition, b.partition)).slice(0, rowsShown)
+function byName(partitions) {
+  return partitions.toSorted((a, b) => collator.compare(a.partition, b.partition))
 }
 
 /**

@@ -1,9 +1,10 @@
 // The list of a lock's recent events.
 import { html } from './preact.js'
-import { badge, Card, empty, loaded, Name } from './components.js'
+import { badge, Card, empty, loaded, quoted } from './components.js'
 import { duration } from './format.js'
 import { endReasons, ownerName } from './holders.js'
 import { useLive } from './live.js'
+import { currentCursor, Pager } from './pager.js'
 
 /** @import { PastEvent } from './responses.d.ts' */
 
@@ -15,26 +16,34 @@ const labels = { resting: 'cooldown', rested: 'available' }
 
 /** @param {{ path: string }} props */
 export function History({ path }) {
+  const cursor = currentCursor('events')
   /** @type {import('./live.js').Live<import('./responses.d.ts').History>} */
-  const live = useLive((read) => read(`${path}/events`, { limit: 20 }), [path])
+  const live = useLive((read) => read(`${path}/events`, { limit: 20, cursor }), [path, cursor])
   const line = (/** @type {PastEvent} */ event) =>
     html`<li key=${event.id}>
-      ${badge(tones[event.type] ?? 'plain', labels[event.type] ?? event.type)}<span>${describeEvent(event)}</span
-      ><span class="quiet">${duration(event.agoMs)} ago</span>
+      ${eventBadge(event)}<span>${describeEvent(event)}</span><span class="quiet">${duration(event.agoMs)} ago</span>
     </li>`
   return html`<${Card} title="Recent events">
     ${loaded(live, ({ events }) =>
       events.length === 0
-        ? empty('This node has no recent events for this lock.')
+        ? empty(`This node has no ${cursor === null ? 'recent' : 'older'} events for this lock.`)
         : html`<ol class="history">
             ${events.map(line)}
           </ol>`,
     )}
+    <${Pager} param="events" next=${live.data?.cursor} />
   <//>`
 }
 
+/** The API reports the end of a session as a release of its locks. @param {PastEvent} event */
+function eventBadge({ type, endedBy, forced }) {
+  if (forced) return badge('bad', 'ended')
+  if (type === 'released' && endedBy === 'session_closed') return badge('plain', 'closed')
+  return badge(tones[type] ?? 'plain', labels[type] ?? type)
+}
+
 /** @param {PastEvent} event */
-function describeEvent({ type, holder, waiter, endedBy = 'unknown', reason }) {
+function describeEvent({ type, holder, waiter, endedBy = 'unknown', forced, reason }) {
   if (waiter !== undefined)
     return [
       ownerName(waiter),
@@ -47,8 +56,9 @@ function describeEvent({ type, holder, waiter, endedBy = 'unknown', reason }) {
   if (type === 'changed' && holder.redisKey)
     return [ownerName(holder), holder.neverExpires ? ' removed the TTL of its key' : ' gave its key a TTL']
   if (type === 'changed') return [ownerName(holder), ' changed its metadata or mode']
-  const why = reason && html`: <q><${Name} text=${reason} /></q>`
+  const why = reason && [': ', quoted(reason)]
   if (type === 'revoked')
     return [ownerName(holder), ` must release the lock within ${duration(holder.expiresInMs)}`, why]
-  return [ownerName(holder), ` ${endReasons[endedBy]} (held for ${duration(holder.heldMs)})`, why]
+  const end = forced ? 'lost the lock when an operator ended its session' : endReasons[endedBy]
+  return [ownerName(holder), ` ${end} (held for ${duration(holder.heldMs)})`, why]
 }

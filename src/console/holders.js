@@ -1,8 +1,8 @@
 // Short descriptions of lock holders and waiters.
 import { html } from './preact.js'
-import { badge, Name } from './components.js'
+import { badge, healthBadge, Name } from './components.js'
 import { duration, pluralize } from './format.js'
-import { healthBadge, unlessStale } from './staleness.js'
+import { unlessStale } from './staleness.js'
 
 /** @import { Holder, LockSummary } from './responses.d.ts' */
 
@@ -27,8 +27,19 @@ export function holderNames({ holders, holderCount = holders.length }) {
   const [first] = holders
   if (first === undefined || first.mode === 'resting') return html`<span class="quiet">none</span>`
   const others = holderCount > 1 ? html`<span class="quiet"> and ${pluralize(holderCount - 1, 'other')}</span>` : null
-  return html`${ownerName(first)}${others}
-  ${holders.some(({ alive }) => alive === false) ? badge('bad', 'not renewing', notRenewingHint) : null}${first.neverExpires ? livenessBadge(first) : null}`
+  const trouble = troubleBadge(holders)
+  return [ownerName(first), others, trouble && [' ', trouble]]
+}
+
+/** @param {readonly Holder[]} holders */
+function troubleBadge(holders) {
+  if (holders.some(({ revoked }) => revoked)) return revokedBadge()
+  if (holders.some(({ alive }) => alive === false)) return badge('bad', 'not renewing', notRenewingHint)
+  return holders[0]?.neverExpires ? livenessBadge(holders[0]) : null
+}
+
+export function revokedBadge() {
+  return badge('warn', 'revoked', 'The lease can no longer be renewed')
 }
 
 /** @param {LockSummary} lock */
@@ -55,7 +66,7 @@ export function modeText({ mode, permits, limit }) {
 
 /** @param {Holder} holder */
 export function livenessBadge({ alive, silentMs = 0, revoked, neverExpires }) {
-  if (revoked) return badge('warn', 'revoked', 'The lease can no longer be renewed')
+  if (revoked) return revokedBadge()
   if (neverExpires) return badge('warn', 'never expires', 'This Redis key has no TTL')
   if (alive === undefined) return null
   return alive
@@ -64,11 +75,20 @@ export function livenessBadge({ alive, silentMs = 0, revoked, neverExpires }) {
 }
 
 /** @param {Holder} holder */
-export function endText({ expiresInMs, endsInMs = Infinity, neverExpires }) {
+export function endText({ expiresInMs, endsInMs = Infinity, neverExpires, revoked }) {
   if (neverExpires) return 'never'
-  if (endsInMs <= expiresInMs) return unlessStale(`in ${duration(endsInMs)} at the latest`)
+  if (revoked || endsInMs <= expiresInMs)
+    return unlessStale(`in ${duration(Math.min(endsInMs, expiresInMs))} at the latest`)
   const latest = endsInMs === Infinity ? '' : `, in ${duration(endsInMs)} at the latest`
   return unlessStale(`in ${duration(expiresInMs)} unless renewed${latest}`)
+}
+
+/** @type {import('./table.js').Column<{ sequence: number }>} */
+export const sequenceColumn = {
+  title: 'Sequence',
+  kind: 'number',
+  hint: 'The sequence number of the request. The lowest number in a queue is served first.',
+  cell: ({ sequence }) => sequence,
 }
 
 /** For each reason why a lock is withheld, what its waiters wait for. */

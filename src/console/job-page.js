@@ -1,79 +1,87 @@
 // The page of one job: its schedule, its recent runs and the causes of failed attempts. Operators can start runs here.
-import { html, useState } from './preact.js'
+import { html } from './preact.js'
 import { mayOperate } from './access-key.js'
 import { call } from './api.js'
 import { badge, Card, definitionList, empty, loaded, Name, runName, Title } from './components.js'
-import { ConfirmDialog } from './confirm-dialog.js'
+import { ActionButton, ConfirmDialog } from './confirm-dialog.js'
 import { duration, pluralize, timestamp } from './format.js'
 import { ownerName } from './holders.js'
+import { fillPage, Switch } from './lists.js'
 import { useLive } from './live.js'
+import { currentCursor, Pager } from './pager.js'
 import { PauseButton, PauseNotice, pausedBadge, withheldBadge } from './pauses.js'
 import { linkTo } from './router.js'
-import { table } from './table.js'
+import { pagedTable, table } from './table.js'
 
 /** @import { Caller, Job, Run } from './responses.d.ts' */
-/** @typedef {((run: string | null) => void) | null} OnStart Takes the run to retry, or null for an extra run. */
 
-const runsShown = 100
+/** The API cannot filter runs by state, so the console searches this many responses for each page of failed runs. */
+const callsPerPageMax = 20
+const views = { 'All runs': { only: null }, 'Failed runs': { only: 'failed' } }
 
 /** @param {{ query: URLSearchParams, caller: Caller }} props */
 export function JobPage({ query, caller }) {
   const name = query.get('name') ?? ''
-  /** @type {import('./live.js').Live<Job>} */
-  const live = useLive((read) => readJob(read, name), [name])
-  const { waiting = 0, schedule, pause, withheldBy } = live.data ?? {}
-  const isRunning = live.data?.runs[0]?.state === 'running'
-  const [chosen, choose] = useState(/** @type {{ run: string | null } | null} */ (null))
+  const page = { cursor: currentCursor(), onlyFailed: query.get('only') === 'failed' }
+  /** @type {import('./live.js').Live<Job & { isRunning: boolean }>} */
+  const live = useLive((read) => readJob(read, name, page), [name, page], { hasEvents: !page.onlyFailed })
+  const { waiting = 0, schedule, pause, withheldBy, isRunning, cursor: next } = live.data ?? {}
   // A cluster that reports no schedule field cannot start runs either.
-  /** @type {OnStart} */
-  const onStart = mayOperate(caller, name) && schedule !== undefined ? (run) => choose({ run }) : null
+  const mayStart = mayOperate(caller, name) && schedule !== undefined
+  const none = `This job has no ${page.onlyFailed ? 'failed' : 'recorded'} runs${(page.cursor ?? next) ? ' on this page' : ''}.`
   return html`
     <${Title} text=${name} below="Jobs" copyLabel="job name">
       ${pause ? pausedBadge(isRunning) : withheldBy && withheldBadge(withheldBy)}
       ${waiting === 0 ? null : badge(withheldBy ? 'plain' : 'warn', pluralize(waiting, 'waiter'))}
+      <${Switch} options=${views} current=${page.onlyFailed ? 'Failed runs' : 'All runs'} />
       ${live.data && html`<${PauseButton} scope=${{ name, isPrefix: false }} caller=${caller} isPaused=${pause !== undefined} isRunning=${isRunning} />`}
     <//>
     <${PauseNotice} pause=${pause} caller=${caller} />
-    ${schedule && scheduleCard(schedule, onStart, pause !== undefined)}
+    ${live.data && scheduleCard(live.data, mayStart)}
     <${Card} title="Runs" note=${html`<a href=${linkTo('lock', { name })}>View lock</a>`}>
-      ${loaded(live, ({ runs }) => (runs.length === 0 ? empty('This job has no recorded runs.') : runTable(runs, onStart)))}
+      ${loaded(live, (job) => (job.runs.length === 0 ? empty(none) : runTable(job, mayStart)))}
+      <${Pager} next=${next} note="The newest runs come first." />
     <//>
     ${failureCard(live.data?.runs ?? [])}
-    ${chosen && html`<${StartRun} job=${name} run=${chosen.run} isScheduled=${Boolean(schedule)} isPaused=${pause !== undefined} onClose=${() => choose(null)} />`}
   `
 }
 
-/**
- * Follows the cursor, because a page of runs with many failures ends early.
- * @param {import('./live.js').Read} read
- * @param {string} name
- * @returns {Promise<Job>}
- */
-async function readJob(read, name) {
-  const path = `v1/jobs/${encodeURIComponent(name)}`
-  const job = await read(path)
-  let { runs, cursor } = job
-  while (cursor && runs.length < runsShown) {
-    const next = await read(path, { cursor, limit: runsShown - runs.length })
-    runs = [...runs, ...next.runs]
-    cursor = next.cursor
-  }
-  return { ...job, runs, cursor }
+/** @param {string} job */
+function pathOf(job) {
+  return `v1/jobs/${encodeURIComponent(job)}`
 }
 
 /**
- * @param {NonNullable<Job['schedule']>} schedule
- * @param {OnStart} onStart
- * @param {boolean} isPaused
+ * Reads the job with one page of its runs. Only the first page of the API has the run in progress.
+ * @param {import('./live.js').Read} read
+ * @param {string} name
+ * @param {{ cursor: string | null, onlyFailed: boolean }} page
  */
-function scheduleCard({ dueAt, overdue, requested, expression, previousExpression }, onStart, isPaused) {
+async function readJob(read, name, { cursor, onlyFailed }) {
+  /** @type {Job} */
+  const job = await read(pathOf(name), { limit: 1 })
+  const readPart = async (/** @type {import('./api.js').Query} */ part) => {
+    /** @type {Job} */
+    const { runs, cursor: next } = await read(pathOf(name), part)
+    return { rows: onlyFailed ? runs.filter(hasFailed) : runs, cursor: next }
+  }
+  const page = await fillPage(readPart, { cursor, callsMax: callsPerPageMax })
+  return { ...job, isRunning: job.runs[0]?.state === 'running', runs: page.rows, cursor: page.cursor }
+}
+
+/**
+ * @param {Job} job
+ * @param {boolean} mayStart
+ */
+function scheduleCard(job, mayStart) {
+  if (!job.schedule) return null
+  const { dueAt, overdue, requested, expression, previousExpression } = job.schedule
   const due = html`${overdue ? 'A run was due at' : 'The next run is due at'} <b>${timestamp(dueAt)}</b>`
   const names = requested.map((run, index) => [index === 0 ? null : ', ', runName(run)])
   return html`<${Card}>
     <div class="lead">
-      <p>${isPaused ? 'After the resume, the latest due run starts. Earlier runs are skipped.' : due}</p>
-      ${overdue ? overdueBadge() : null}
-      ${onStart && html`<span class="actions"><button onClick=${() => onStart(null)}>Run now</button></span>`}
+      <p>${job.pause ? 'After the resume, the latest due run starts. Earlier runs are skipped.' : due}</p>
+      ${overdue ? overdueBadge() : null} ${mayStart && startButton('Run now', { job, run: null })}
     </div>
     ${definitionList({
       'What to check': overdue
@@ -89,55 +97,69 @@ function scheduleCard({ dueAt, overdue, requested, expression, previousExpressio
 /** @param {NonNullable<Job['schedule']>['expression']} expression */
 export function expressionText(expression) {
   if (!expression) return null
-  return html`<code><bdi>${expression.cron}</bdi></code> (<bdi>${expression.timeZone}</bdi>)`
+  return html`<span
+    ><code><bdi>${expression.cron}</bdi></code> (<bdi>${expression.timeZone}</bdi>)</span
+  >`
 }
 
 export function overdueBadge() {
   return badge('bad', 'overdue', 'A run was due more than a minute ago, and none has begun since')
 }
 
-/** @param {{ job: string, run: string | null, isScheduled: boolean, isPaused: boolean, onClose: () => void }} props */
-function StartRun({ job, run, isScheduled, isPaused, onClose }) {
-  const path = `v1/jobs/${encodeURIComponent(job)}`
+/** @typedef {{ job: Job, run: Run | null }} Start `run` is the run to retry, or null for an extra run */
+
+/**
+ * @param {string} label
+ * @param {Start} start
+ */
+function startButton(label, start) {
+  return html`<span class="actions"><${ActionButton} dialog=${html`<${StartRun} ...${start} />`}>${label}<//></span>`
+}
+
+/** @param {Start} props */
+function StartRun({ job, run }) {
+  const path = pathOf(job.job)
+  /** @type {import('./live.js').Live<Job>} */
+  const { data } = useLive((read) => read(path), [path])
+  const { schedule, pause, runs } = data ?? job
   const action = () =>
     run === null
       ? call(`${path}/run-now`, { method: 'POST' })
-      : call(`${path}/retry`, { method: 'POST', body: { run } })
+      : call(`${path}/retry`, { method: 'POST', body: { run: run.name } })
   const what =
     run === null
-      ? html`<p>
-          <b><${Name} text=${job} /></b> gets an extra run. Its schedule does not change.
-        </p>`
-      : html`<p>
-          The run <b><${Name} text=${run} /></b> gets another attempt, without a backoff.
-        </p>`
+      ? [html`<b><${Name} text=${job.job} /></b>`, ' gets an extra run. Its schedule does not change.']
+      : ['The run ', html`<b><${Name} text=${run.name} /></b>`, ' gets another attempt, without a backoff.']
+  const later = runs.find(({ name, token }) => name === run?.name && token !== run.token)
   return html`<${ConfirmDialog}
     label=${run === null ? 'Run this job now' : 'Retry this run'}
     startsWork
     action=${action}
-    onClose=${onClose}
+    change=${later && `Another attempt has begun meanwhile. The state of the run is now “${stateName(later)}”.`}
   >
-    ${what}
-    <p>
-      ${isScheduled ? 'A scheduler starts it within 10 seconds, or after the run in progress.' : 'This job has no scheduler, so the attempt starts when a process next requests the run.'}
-    </p>
-    ${isPaused ? html`<p>The job is paused, so nothing starts until it is resumed.</p>` : null}
+    <p>${what}</p>
+    <p>${pause ? 'The job is paused, so nothing starts until it is resumed.' : startText(schedule)}</p>
   <//>`
 }
 
+/** The cluster does not know whether a scheduler is up. @param {Job['schedule']} schedule */
+function startText(schedule) {
+  if (!schedule) return 'This job has no scheduler, so the attempt starts when a process next requests the run.'
+  if (schedule.overdue) return 'The job is overdue, so its schedulers may be down. The run waits until one is up.'
+  return 'If a scheduler is up, it starts the run within 10 seconds, or after the run in progress.'
+}
+
 /**
- * @param {readonly Run[]} runs
- * @param {OnStart} onStart
+ * @param {Job} job
+ * @param {boolean} mayStart
  */
-function runTable(runs, onStart) {
+function runTable(job, mayStart) {
+  const { runs } = job
   /** @type {import('./table.js').Column<Run>} */
   const retry = {
     title: 'Actions',
     kind: 'number unlabeled',
-    cell: (run) =>
-      hasFailed(run)
-        ? html`<span class="actions"><button onClick=${() => onStart?.(run.name)}>Retry</button></span>`
-        : null,
+    cell: (run) => (hasFailed(run) ? startButton('Retry', { job, run }) : null),
   }
   return table({ label: 'Runs', rows: runs, keyOf: ({ token }) => token }, [
     { title: 'Run', cell: ({ name }) => html`<b>${runName(name)}</b>` },
@@ -147,7 +169,7 @@ function runTable(runs, onStart) {
     runColumns.started,
     runColumns.duration,
     runColumns.cause,
-    ...(onStart !== null && runs.some(hasFailed) ? [retry] : []),
+    ...(mayStart && runs.some(hasFailed) ? [retry] : []),
   ])
 }
 
@@ -162,18 +184,18 @@ function failureCard(runs) {
     failures.map((failure, index) => ({ ...failure, name, key: `${index} ${name}` })).toReversed(),
   )
   if (rows.length === 0) return null
-  return html`<${Card} title="Failed attempts">
-    ${table({ label: 'Failed attempts', rows: rows.slice(0, failuresShown), keyOf: ({ key }) => key }, [
+  const isCut = runs.some(({ failures = [] }) => (failures[0]?.attempt ?? 1) > 1)
+  return html`<${Card} title="Failed attempts" note="Of the runs on this page">
+    ${pagedTable({ label: 'Failed attempts', param: 'attempts', rows, keyOf: ({ key }) => key }, [
       { title: 'Run', cell: ({ name }) => html`<b>${runName(name)}</b>` },
       { title: 'Attempt', cell: ({ attempt, counted }) => (counted ? `${attempt}` : `${attempt} (not counted)`) },
       { title: 'Owner', cell: ({ owner }) => (owner === null ? null : html`<${Name} text=${owner} />`) },
       { title: 'Ended', kind: 'quiet', cell: ({ endedAt }) => timestamp(endedAt) },
-      { title: 'Cause', cell: ({ cause, endedBy }) => cause ?? causes[endedBy] },
+      { title: 'Cause', kind: 'detail', cell: ({ cause, endedBy }) => cause ?? causes[endedBy] },
     ])}
+    ${isCut ? html`<p class="more">The cluster keeps only the last 20 failed attempts of a run.</p>` : null}
   <//>`
 }
-
-const failuresShown = 100
 
 /** @type {Record<NonNullable<Run['endedBy']>, string | null>} */
 const causes = {
@@ -190,7 +212,7 @@ const causes = {
 /** @param {Run} run */
 function causeOfFailure({ state, endedBy = 'unknown', failures }) {
   const last = failures?.at(-1)
-  return state === 'done' ? null : (last?.cause ?? causes[last?.endedBy ?? endedBy])
+  return state === 'done' || state === 'running' ? null : (last?.cause ?? causes[last?.endedBy ?? endedBy])
 }
 
 /** @type {Record<Run['state'], { tone: import('./components.js').Tone, hint: string }>} */
@@ -201,15 +223,27 @@ const states = {
   given_up: { tone: 'bad', hint: 'The run failed and has no attempts left' },
 }
 
+/** @param {Run} run */
+function stateName({ state }) {
+  return state.replace('_', ' ')
+}
+
+/** @param {Run} run */
+function stateCell(run) {
+  const { tone, hint } = states[run.state]
+  const backoff = run.retryInMs && [' ', html`<span class="quiet">next attempt in ${duration(run.retryInMs)}</span>`]
+  return [badge(tone, stateName(run), hint), backoff]
+}
+
 /** @satisfies {Record<string, import('./table.js').Column<Run>>} */
 export const runColumns = {
   state: {
     title: 'State',
-    cell: ({ state }) => badge(states[state].tone, state.replace('_', ' '), states[state].hint),
+    cell: stateCell,
     sort: { id: 'state', by: ({ state }) => state },
   },
   owner: { title: 'Owner', cell: ownerName },
-  cause: { title: 'Cause', hint: 'Why the last attempt failed', cell: causeOfFailure },
+  cause: { title: 'Cause', kind: 'detail', hint: 'Why the last attempt failed', cell: causeOfFailure },
   started: {
     title: 'Started',
     kind: 'quiet',

@@ -3,7 +3,7 @@ import { html } from './preact.js'
 import { badge, Card, empty, loaded, lockLink, runName, Title } from './components.js'
 import { number, timestamp } from './format.js'
 import { expressionText, hasFailed, overdueBadge, runColumns } from './job-page.js'
-import { pageParams, Pager, Search, Switch } from './lists.js'
+import { emptyList, NamePager, pageParams, Search, Switch } from './lists.js'
 import { useLive } from './live.js'
 import { pausedBadge, Pauses } from './pauses.js'
 import { table } from './table.js'
@@ -22,19 +22,19 @@ export function JobsPage({ query, caller }) {
   const live = useJobs({ prefix, cursor }, { onlyFailed })
   const next = live.data?.cursor
   const scope = next ? ` among these ${number(jobsSearchedMax)}` : cursor ? ' on this page' : ''
+  const isPage = Boolean(cursor ?? next)
+  const command = 'holdfast run --once today backup -- sleep 5'
   const none = onlyFailed
-    ? empty(`No failed or overdue jobs${scope}.`)
-    : prefix
-      ? empty('No matching jobs have run.')
-      : empty('No jobs have run.', 'holdfast run --once today backup -- sleep 5')
+    ? empty(`No ${prefix ? 'matching ' : ''}failed or overdue jobs${scope}.`)
+    : emptyList(`No ${prefix ? 'matching ' : ''}jobs have run.`, { prefix, cursor }, command)
   return html`
     <${Title} text="Jobs">
       <${Switch} options=${views} current=${onlyFailed ? 'Failed' : 'All'} />
       <${Search} prefix=${prefix} />
     <//>
     ${onlyFailed && html`<${Pauses} caller=${caller} />`}
-    <${Card}>${loaded(live, ({ jobs }) => (jobs.length === 0 ? none : jobTable(jobs, sort)))}<//>
-    <${Pager} cursor=${cursor} next=${next} isSorted=${sort !== ''} />
+    <${Card}>${loaded(live, ({ jobs }) => (jobs.length === 0 ? none : jobTable(jobs, { sort, isPage })))}<//>
+    <${NamePager} next=${next} sort=${sort} />
   `
 }
 
@@ -74,11 +74,11 @@ export function troubleTime({ last, schedule }) {
 
 /**
  * @param {readonly JobSummary[]} jobs
- * @param {string} [sort]
+ * @param {{ sort?: string, isPage?: boolean }} [order]
  */
-export function jobTable(jobs, sort) {
+export function jobTable(jobs, order) {
   const state = ofLastRun(runColumns.state)
-  return table({ label: 'Jobs', rows: jobs, keyOf: ({ job }) => job, sort }, [
+  return table({ label: 'Jobs', rows: jobs, keyOf: ({ job }) => job, ...order }, [
     { title: 'Job', cell: ({ job }) => lockLink(job, 'job'), sort: { id: 'name', by: ({ job }) => job } },
     ofLastRun({ title: 'Last run', cell: ({ name }) => runName(name) }),
     {
@@ -112,7 +112,7 @@ const nextRun = {
 }
 
 /** @type {import('./table.js').Column<JobSummary>} */
-const expression = { title: 'Schedule', cell: ({ schedule }) => expressionText(schedule?.expression) }
+const expression = { title: 'Schedule', kind: 'detail', cell: ({ schedule }) => expressionText(schedule?.expression) }
 
 /**
  * Applies a column to the job's latest run. A job that has only been scheduled has none.

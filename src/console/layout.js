@@ -15,7 +15,7 @@ const entries = {
 const statusHints = {
   live: 'The page updates as events arrive',
   polling: 'The page reloads its data every two seconds',
-  stale: 'The node has no leader or is not responding, so the data may be out of date',
+  stale: 'The node has no leader or cannot be read, so the data may be out of date',
 }
 
 /** @param {{ header?: unknown, subject?: string, children: unknown }} props */
@@ -24,9 +24,8 @@ export function Layout({ header, subject, children }) {
   const isFirst = useRef(true)
   // After navigation, move the focus to the start of the new page for keyboard and screen reader users.
   useLayoutEffect(() => {
-    if (isFirst.current !== true) main.current?.focus()
+    if (isFirst.current !== true) main.current?.focus({ preventScroll: true })
     isFirst.current = false
-    scrollTo(0, 0)
   }, [subject])
   return html`
     <header>

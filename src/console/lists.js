@@ -1,36 +1,63 @@
-// Search and pagination for list pages. The node does both, so the browser loads one page however many locks exist.
+// Loading and filtering for list pages. The node filters and cuts each list, so the browser loads one page however many
+// locks exist.
 import { html, useLayoutEffect, useRef } from './preact.js'
+import { empty } from './components.js'
 import { useLive } from './live.js'
+import { currentCursor, Pager, pageSize } from './pager.js'
 import { linkWith } from './router.js'
 
 /** @import { Locks } from './responses.d.ts' */
 
-const pageSize = 100
-
 /** Reads the prefix filter, the cursor and the sort order from the URL. @param {URLSearchParams} query */
 export function pageParams(query) {
-  return { prefix: query.get('prefix'), cursor: query.get('cursor'), sort: query.get('sort') ?? '' }
+  return { prefix: query.get('prefix'), cursor: currentCursor(), sort: query.get('sort') ?? '' }
 }
 
 /**
- * Loads up to `limit` locks. With `only`, the node scans a limited number per call, so a page may take several calls.
- * @param {import('./api.js').Query} wanted
+ * Follows a cursor until a page is full. A response may have fewer rows than its limit, because the node scans a limited
+ * number per call, or because they are large.
+ * @template Row
+ * @param {(page: { cursor: string | null, limit: number }) => Promise<{ rows: readonly Row[], cursor: string | null }>} readPart
+ * @param {{ cursor: string | null, limit?: number, callsMax?: number }} page
+ */
+export async function fillPage(readPart, { cursor, limit = pageSize, callsMax = Infinity }) {
+  /** @type {Row[]} */
+  const rows = []
+  let calls = 0
+  do {
+    const part = await readPart({ cursor, limit: Math.min(pageSize, limit - rows.length) })
+    rows.push(...part.rows)
+    cursor = part.cursor
+    calls += 1
+  } while (cursor !== null && rows.length < limit && calls < callsMax)
+  return { rows, cursor }
+}
+
+/**
+ * Loads up to `limit` locks.
+ * @param {import('./api.js').Query & { cursor: string | null }} query
  * @returns {import('./live.js').Live<Locks>}
  */
-export function useLocks(wanted, limit = pageSize) {
-  /** @type {(read: import('./live.js').Read, query: import('./api.js').Query) => Promise<unknown>} */
-  const load = async (read, query) => {
-    const first = await read('v1/locks', { ...query, limit: pageSize })
-    if (!query['only']) return first
-    let { locks, cursor } = first
-    while (cursor !== null && locks.length < limit) {
-      const next = await read('v1/locks', { ...query, cursor, limit: Math.min(pageSize, limit - locks.length) })
-      locks = [...locks, ...next.locks]
-      cursor = next.cursor
-    }
-    return { locks, cursor }
+export function useLocks(query, limit = pageSize) {
+  const load = async (/** @type {import('./live.js').Read} */ read) => {
+    if (!query['only']) return read('v1/locks', { ...query, limit })
+    const readPart = (/** @type {object} */ page) =>
+      read('v1/locks', { ...query, ...page }).then(({ locks, cursor }) => ({ rows: locks, cursor }))
+    const { rows, cursor } = await fillPage(readPart, { cursor: query.cursor, limit })
+    return { locks: rows, cursor }
   }
-  return useLive((read) => load(read, wanted), [wanted])
+  return useLive(load, [query])
+}
+
+/**
+ * Says that a page has no rows, and why others may exist.
+ * @param {string} text
+ * @param {{ prefix: string | null, cursor: string | null }} page
+ * @param {string} [command] a sample command that would fill the empty list
+ */
+export function emptyList(text, { prefix, cursor }, command) {
+  if (cursor !== null) return empty('This page is empty. Earlier pages may have entries.')
+  return prefix ? empty(`${text} The filter matches only the start of the full name.`) : empty(text, command)
 }
 
 /** @param {{ prefix: string | null }} props */
@@ -81,13 +108,8 @@ export function Switch({ options, current }) {
   </nav>`
 }
 
-/** @param {{ cursor: string | null, next?: string | null, isSorted?: boolean }} props */
-export function Pager({ cursor, next = null, isSorted = false }) {
-  if (cursor === null && next === null) return null
-  const link = (/** @type {string | null} */ to, /** @type {string} */ label) =>
-    html`<a href=${linkWith({ cursor: to })} onClick=${() => scrollTo(0, 0)}>${label}</a>`
-  return html`<nav class="pager" aria-label="Pagination">
-    <p class="quiet">This is one page of a longer list.${isSorted ? ' Sorting applies only to this page.' : null}</p>
-    ${cursor && link(null, 'First page')}${next && link(next, 'Next page')}
-  </nav>`
+/** The pager of a list in the order of its names. @param {{ next?: string | null, sort?: string }} props */
+export function NamePager({ next, sort = '' }) {
+  const order = 'Pages are in byte order, so a10 comes before a2.'
+  return html`<${Pager} next=${next} note=${sort === '' ? order : `${order} Sorting applies only to this page.`} />`
 }

@@ -11,9 +11,14 @@ const pollIntervalMs = 2000
 const pauseMs = 200
 const changes = new EventTarget()
 
-/** Triggers a reload of the data on the page. */
+/** Triggers a reload of the data that events affect. */
 export function refresh() {
   changes.dispatchEvent(new Event('change'))
+}
+
+/** Triggers a reload of all data on the page, as after an action. */
+export function refreshAll() {
+  changes.dispatchEvent(new Event('action'))
 }
 
 /**
@@ -52,6 +57,11 @@ export function useLive(load, inputs, { hasEvents = true } = {}) {
   return state.subject === subject ? state : { data: null, failure: null }
 }
 
+/** Whether the first call is still under way. @param {Live<unknown>} live */
+export function isLoading({ data, failure }) {
+  return data === null && failure === null
+}
+
 /** Whether an error is a temporary outage, during which the page keeps its last response. @param {ApiError} failure */
 export function isOutage({ code }) {
   return ['unreachable', 'no_leader', 'overloaded'].includes(code)
@@ -65,6 +75,7 @@ export function isOutage({ code }) {
 async function poll(signal, hasEvents, round) {
   let wake = () => {}
   if (hasEvents) changes.addEventListener('change', () => wake(), { signal })
+  changes.addEventListener('action', () => wake(), { signal })
   document.addEventListener('visibilitychange', () => wake(), { signal })
   while (!signal.aborted) {
     // Subscribe before the call: a change reported during the call may be missing from the response.

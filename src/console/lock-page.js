@@ -1,72 +1,112 @@
 // The page of one lock: its holders, leases and waiters, with buttons to revoke or break the lock.
-import { html, useState } from './preact.js'
+import { html } from './preact.js'
 import { mayOperate } from './access-key.js'
-import { call } from './api.js'
-import { bar, Card, definitionList, empty, loaded, lockLink, Metadata, Name, sessionLink, Title } from './components.js'
-import { ConfirmDialog } from './confirm-dialog.js'
+import {
+  bar,
+  Card,
+  definitionList,
+  empty,
+  loaded,
+  lockLink,
+  Metadata,
+  metadataText,
+  Name,
+  sessionLink,
+  Title,
+} from './components.js'
 import { copyable } from './copy-button.js'
 import { Deadlocks } from './deadlocks.js'
 import { duration, number, pluralize } from './format.js'
 import { History } from './history.js'
-import { endText, livenessBadge, modeText, ownerName, withheldUntil } from './holders.js'
+import { holderButtons } from './holder-actions.js'
+import { endText, livenessBadge, modeText, ownerName, sequenceColumn, withheldUntil } from './holders.js'
 import { useLive } from './live.js'
 import { waiterCount } from './locks-page.js'
+import { currentCursor, Pager } from './pager.js'
 import { PauseButton, pausedBadge, PauseNotice } from './pauses.js'
 import { linkTo } from './router.js'
 import { unlessStale } from './staleness.js'
 import { table } from './table.js'
 
 /** @import { Caller, Holder, Lock } from './responses.d.ts' */
-/** @typedef {{ how: 'revoke' | 'break', holder: Holder }} HolderAction */
-/** @typedef {((action: HolderAction) => void) | null} OnAction null if the caller lacks the `operate` permission */
+/** @typedef {((holder: Holder, object?: string) => import('./preact.js').View) | null} Buttons null if the caller lacks the `operate` permission */
 
 /** @param {{ query: URLSearchParams, caller: Caller }} props */
 export function LockPage({ query, caller }) {
   const name = query.get('name') ?? ''
   const path = `v1/locks/${encodeURIComponent(name)}`
+  const cursor = currentCursor()
+  const readLock = (/** @type {import('./live.js').Read} */ read) => readPage(read, { path, cursor })
   /** @type {import('./live.js').Live<Lock>} */
-  const live = useLive((read) => read(path), [path])
-  // The confirmation dialog keeps referring to the chosen holder, even if the lock changes hands while it is open.
-  const [chosen, choose] = useState(/** @type {HolderAction | null} */ (null))
+  const live = useLive(readLock, [path, cursor])
+  const isRunning = live.data !== null && isHeld(live.data)
+  /** @type {(lock: Lock) => Buttons} */
+  const buttonsOf = (lock) =>
+    mayOperate(caller, name) ? (holder, object) => holderButtons({ lock, holder, readLock }, object) : null
   return html`
     <${Title} text=${name} below="Locks" copyLabel="lock name">
-      ${live.data?.pause && pausedBadge()}
-      ${live.data && html`<${PauseButton} scope=${{ name, isPrefix: false }} caller=${caller} isPaused=${live.data.pause !== undefined} />`}
+      ${live.data?.pause && pausedBadge(isRunning)}
+      ${live.data && html`<${PauseButton} scope=${{ name, isPrefix: false }} caller=${caller} isPaused=${live.data.pause !== undefined} isRunning=${isRunning} />`}
     <//>
     ${loaded(
       live,
       (lock) => html`
         <${PauseNotice} pause=${lock.pause} caller=${caller} />
-        <${HolderCard} lock=${lock} onAction=${mayOperate(caller, name) ? choose : null} />
+        <${HolderCard} lock=${lock} buttons=${buttonsOf(lock)} />
         ${waiterCount(lock) === 0 ? null : html`<${Deadlocks} lock=${name} />`}
         <${Queue} ...${lock} />
         <${MultiLockWaiters} ...${lock} />
+        <${Pager} next=${lock.cursor} note="A page has up to 100 holders and 100 waiters." />
         <${History} path=${path} />
-        ${chosen && html`<${chosen.how === 'revoke' ? Revoke : Break} path=${path} lock=${lock} holder=${chosen.holder} onClose=${() => choose(null)} />`}
       `,
     )}
   `
 }
 
-/** @param {{ lock: Lock, onAction: OnAction }} props */
-function HolderCard({ lock, onAction }) {
+/**
+ * Reads one page of the holders and waiters. An exclusive holder stays above every page of its queue.
+ * @param {import('./live.js').Read} read
+ * @param {{ path: string, cursor: string | null }} page
+ * @returns {Promise<Lock>}
+ */
+async function readPage(read, { path, cursor }) {
+  /** @type {Lock} */
+  const page = await read(path, { cursor })
+  if (cursor === null || page.holderCount !== undefined) return page
+  const { holders } = await read(path, { limit: 1 })
+  return { ...page, holders }
+}
+
+/** @param {Lock} lock */
+function isHeld({ holders, holderCount = 0 }) {
+  return holderCount > holders.length || holders.some(({ mode }) => mode !== 'resting')
+}
+
+/** @param {{ lock: Lock, buttons: Buttons }} props */
+function HolderCard({ lock, buttons }) {
   const [holder] = lock.holders
   const quarantine = lock.withheldBy === 'quarantine' ? ' It is in quarantine after a recovery.' : ''
+  if (holder === undefined && lock.holderCount)
+    return html`<${Card} title=${pluralize(lock.holderCount, 'holder')}>${empty('None of them is on this page.')}<//>`
   if (holder === undefined && lock.unclaimedCount !== undefined)
     return html`<${Card}
       >${empty('This lock is reserved for up to 30 s for a caller that has not claimed its grant.')}<//
     >`
   if (holder === undefined) return html`<${Card}>${empty(`This lock is not held.${quarantine}`)}<//>`
-  if (holder.mode === 'shared' || holder.mode === 'permits')
-    return html`<${SharedHolders} lock=${lock} onAction=${onAction} />`
+  if (holder.mode === 'shared' || holder.mode === 'permits' || lock.holders.length > 1)
+    return html`<${SharedHolders} lock=${lock} buttons=${buttons} />`
   if (holder.mode === 'resting')
-    return html`<${Card}
-      >${empty(`This lock is in cooldown. It can be acquired again in ${duration(holder.expiresInMs)}.`)}<//
-    >`
+    return html`<${Card}>
+      <div class="lead">
+        <p>This lock is in cooldown.</p>
+        ${buttons?.(holder, ' this lock')}
+      </div>
+      ${definitionList({ 'Can be acquired again': unlessStale(`in ${duration(holder.expiresInMs)}`) })}
+    <//>`
   return html`<${Card}>
     <div class="lead">
       <p>Held by <b>${ownerName(holder)}</b> for ${duration(holder.heldMs)}</p>
-      ${livenessBadge(holder)}${onAction && buttons(holder, onAction, ' this lock')}
+      ${livenessBadge(holder)}${buttons?.(holder, ' this lock')}
     </div>
     ${definitionList({
       'Held as': holder.redisKey ? 'Redis key' : null,
@@ -85,87 +125,19 @@ function HolderCard({ lock, onAction }) {
   <//>`
 }
 
-/** @param {{ lock: Lock, onAction: OnAction }} props */
-function SharedHolders({ lock: { holders, holderCount: count = holders.length }, onAction }) {
+/** @param {{ lock: Lock, buttons: Buttons }} props */
+function SharedHolders({ lock: { holders, holderCount: count = holders.length }, buttons }) {
   return html`<${Card} title=${pluralize(count, 'holder')}>
-    ${table({ label: 'Holders', rows: holders, keyOf: ({ token }) => token, count }, [
+    ${table({ label: 'Holders', rows: holders, keyOf: ({ token }) => token }, [
       { title: 'Holder', cell: (holder) => html`<b>${ownerName(holder)}</b> ${livenessBadge(holder)}` },
       { title: 'Mode', kind: 'quiet', cell: modeText },
-      { title: 'Held for', cell: ({ heldMs }) => duration(heldMs) },
+      { title: 'Held for', kind: 'number', cell: ({ heldMs }) => duration(heldMs) },
       { title: 'Expires', kind: 'minor', cell: endText },
       { title: 'Token', kind: 'minor', cell: ({ token }) => copyable(token, `fencing token ${token}`) },
       { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
-      ...(onAction === null
-        ? []
-        : [
-            {
-              title: 'Actions',
-              kind: 'number unlabeled',
-              cell: (/** @type {Holder} */ holder) => buttons(holder, onAction),
-            },
-          ]),
+      { title: 'Metadata', kind: 'detail', cell: ({ metadata }) => metadataText(metadata) },
+      ...(buttons === null ? [] : [{ title: 'Actions', kind: 'number unlabeled', cell: buttons }]),
     ])}
-  <//>`
-}
-
-/**
- * Revoke is listed first because it is the safer action. It is hidden during a cooldown, when there is no holder, and
- * for a key without a TTL, which a revocation would never end.
- * @param {Holder} holder
- * @param {NonNullable<OnAction>} onAction
- */
-function buttons(holder, onAction, object = '') {
-  const revoke = html`<button
-    class="filled good"
-    title="Safe: two grants never overlap"
-    onClick=${() => onAction({ how: 'revoke', holder })}
-  >
-    Revoke${object}
-  </button>`
-  return html`<span class="actions">
-    ${holder.revoked || holder.neverExpires || holder.mode === 'resting' ? null : revoke}
-    <button
-      class="unsafe"
-      title="Unsafe: the holder may still be working"
-      onClick=${() => onAction({ how: 'break', holder })}
-    >
-      Break${object}
-    </button>
-  </span>`
-}
-
-/** @param {{ path: string, lock: Lock, holder: Holder, onClose: () => void }} props */
-function Revoke({ path, lock, holder, onClose }) {
-  const [next] = lock.queue
-  const action = (/** @type {string} */ reason) =>
-    call(`${path}/revoke`, { method: 'POST', body: { token: holder.token, reason } })
-  return html`<${ConfirmDialog} label="Revoke this lock" tone="good" action=${action} onClose=${onClose}>
-    <p>
-      <b>${ownerName(holder)}</b> ${holder.redisKey ? '' : 'is notified and '}can no longer renew
-      <${Name} text=${lock.lock} />.
-    </p>
-    <p>
-      The next holder gets the lock only after it is released or its lease expires, so two grants never overlap. Work
-      that ignores the loss can still overlap with the next holder, and needs a guard.
-    </p>
-    ${next && html`<p><b>${ownerName(next)}</b> is next in the queue.</p>`}
-    ${holder.session && html`<p>If the holder's client cannot give up a single lock, all locks of its session are revoked.</p>`}
-  <//>`
-}
-
-/** @param {{ path: string, lock: Lock, holder: Holder, onClose: () => void }} props */
-function Break({ path, lock, holder, onClose }) {
-  const [next] = lock.queue
-  const action = (/** @type {string} */ reason) =>
-    call(`${path}/break`, { method: 'POST', body: { token: holder.token, reason } })
-  return html`<${ConfirmDialog} label="Break this lock" action=${action} onClose=${onClose}>
-    <p><b>${ownerName(holder)}</b> loses <${Name} text=${lock.lock} /> immediately.</p>
-    ${holder.run && html`<p>Its current job attempt counts as failed.</p>`}
-    ${next && html`<p><b>${ownerName(next)}</b> is next in the queue.</p>`}
-    <p>
-      The holder keeps working until it notices, so it may overlap with the next holder unless the resource checks
-      fencing tokens. ${holder.neverExpires ? 'Stop the holder first.' : 'To avoid this, revoke the lock instead.'}
-    </p>
   <//>`
 }
 
@@ -185,8 +157,8 @@ export function Queue({ queue, queueLength }) {
   if (queue.length === 0) return null
   const longestMs = Math.max(1, ...queue.map(({ waitedMs }) => waitedMs))
   return html`<${Card} title=${pluralize(queueLength, 'waiter')} note="Granted in queue order">
-    ${table({ label: 'Queue', rows: queue, keyOf: ({ sequence }) => sequence, count: queueLength }, [
-      { title: 'Position', kind: 'place quiet', cell: ({ position }) => number(position) },
+    ${table({ label: 'Queue', rows: queue, keyOf: ({ sequence }) => sequence }, [
+      { title: 'Position', kind: 'quiet', cell: ({ position }) => number(position) },
       { title: 'Waiter', kind: 'main', cell: (waiter) => html`<b>${ownerName(waiter)}</b>` },
       { title: 'Mode', kind: 'minor quiet', cell: modeText },
       { title: 'Wait time', kind: 'warn', cell: ({ waitedMs }) => [bar(waitedMs / longestMs), duration(waitedMs)] },
@@ -202,6 +174,7 @@ export function Queue({ queue, queueLength }) {
           waitEndsInMs > extendedWaitMs ? 'not within a day' : `in ${duration(waitEndsInMs)}`,
       },
       { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
+      sequenceColumn,
     ])}
   <//>`
 }
@@ -210,11 +183,12 @@ export function Queue({ queue, queueLength }) {
 export function MultiLockWaiters({ waitingForSeveral: rows = [], severalCount: count = 0 }) {
   if (rows.length === 0) return null
   return html`<${Card} title=${pluralize(count, 'multi-lock waiter')} note="Later requests may be granted first">
-    ${table({ label: 'Multi-lock waiters', rows, keyOf: ({ sequence }) => sequence, count }, [
+    ${table({ label: 'Multi-lock waiters', rows, keyOf: ({ sequence }) => sequence }, [
       { title: 'Waiter', cell: (waiter) => html`<b>${ownerName(waiter)}</b>` },
       { title: 'Requested', kind: 'minor', cell: ({ locks }) => pluralize(locks.length, 'lock') },
       { title: 'Wait time', cell: ({ waitedMs }) => duration(waitedMs) },
       { title: 'Blocked by', cell: ({ busy }) => busy.map((lock) => html`<div>${lockLink(lock)}</div>`) },
+      sequenceColumn,
     ])}
   <//>`
 }

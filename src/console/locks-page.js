@@ -1,14 +1,15 @@
 // The locks page: lists locks that have holders or waiters, one page at a time, grouped into folders by default.
 import { html } from './preact.js'
-import { badge, Card, empty, loaded, lockLink, Name, Title } from './components.js'
+import { badge, Card, loaded, lockLink, Name, Title } from './components.js'
 import { duration, number, pluralize } from './format.js'
 import { heldFor, heldMs, holderNames, holderText, modeNames } from './holders.js'
-import { pageParams, Pager, Search, Switch, useLocks } from './lists.js'
-import { PauseButton, PauseNotice, usePausesOf, withheldBadge } from './pauses.js'
+import { emptyList, NamePager, pageParams, Search, Switch, useLocks } from './lists.js'
+import { PauseButton, pausedBadge, PauseNotice, usePauses, withheldBadge } from './pauses.js'
 import { linkWith } from './router.js'
+import { pausesOf } from './scopes.js'
 import { table } from './table.js'
 
-/** @import { Caller, Folder, LockSummary } from './responses.d.ts' */
+/** @import { Caller, Folder, LockSummary, Pause } from './responses.d.ts' */
 
 const views = {
   Folders: { view: null, only: null },
@@ -23,29 +24,29 @@ export function LocksPage({ query, caller }) {
   const view = only ? 'Contended' : query.get('view') === 'flat' ? 'All' : 'Folders'
   const live = useLocks({ prefix, cursor, only, folders: view === 'Folders' ? 'true' : null })
   const folder = prefix?.endsWith('/') ? prefix : null
-  const pauses = usePausesOf(folder)
+  const allPauses = usePauses()
+  const pauses = pausesOf(prefix ?? '', allPauses.data ?? [])
+  const isPage = Boolean(cursor ?? live.data?.cursor)
   const isInUse = live.data !== null && live.data.locks.length + (live.data.folders?.length ?? 0) > 0
-  const none =
-    prefix || only
-      ? empty(`No ${prefix ? 'matching ' : ''}locks ${only ? 'have waiters' : 'are in use'}.`)
-      : empty('No locks are in use.', 'holdfast run hello -- sleep 60')
+  const noneText = `No ${prefix ? 'matching ' : ''}locks ${only ? 'have waiters' : 'are in use'}.`
+  const none = emptyList(noneText, { prefix, cursor }, only ? undefined : 'holdfast run hello -- sleep 60')
   return html`
     <${Title} text="Locks">
       <${Switch} options=${views} current=${view} />
       <${Search} prefix=${prefix} />
-      ${folder && html`<${PauseButton} scope=${{ name: folder, isPrefix: true }} caller=${caller} isPaused=${pauses.length > 0} isRunning=${isInUse} />`}
+      ${folder && allPauses.data && html`<${PauseButton} scope=${{ name: folder, isPrefix: true }} caller=${caller} isPaused=${pauses.length > 0} isRunning=${isInUse} />`}
     <//>
     <${Breadcrumbs} prefix=${prefix ?? ''} />
     ${pauses.map((pause) => html`<${PauseNotice} key=${pause.scope} pause=${pause} caller=${caller} />`)}
     ${loaded(
       live,
       ({ locks, folders = [] }) => html`
-        ${folders.length === 0 ? null : html`<${Folders} folders=${folders} />`}
-        ${locks.length === 0 ? null : html`<${Card}>${lockTable(locks, sort || 'name')}<//>`}
+        ${folders.length === 0 ? null : html`<${Folders} folders=${folders} pauses=${allPauses.data ?? []} />`}
+        ${locks.length === 0 ? null : html`<${Card}>${lockTable(locks, { sort: sort || 'name', isPage })}<//>`}
         ${locks.length + folders.length === 0 ? html`<${Card}>${none}<//>` : null}
       `,
     )}
-    <${Pager} cursor=${cursor} next=${live.data?.cursor} isSorted=${sort !== ''} />
+    <${NamePager} next=${live.data?.cursor} sort=${sort} />
   `
 }
 
@@ -73,11 +74,12 @@ function Breadcrumbs({ prefix }) {
   </nav>`
 }
 
-/** @param {{ folders: readonly Folder[] }} props */
-function Folders({ folders }) {
+/** @param {{ folders: readonly Folder[], pauses: readonly Pause[] }} props */
+function Folders({ folders, pauses }) {
   const content = (/** @type {Folder} */ { prefix, lockCount, hasMore }) => html`
     <svg viewBox="0 0 16 16" aria-hidden="true"><path d="M1.5 3h4.5l1.5 2h7v8h-13z" /></svg>
     <${Name} text=${prefix} />
+    ${pausesOf(prefix, pauses).length > 0 ? pausedBadge() : null}
     <span class="quiet">${hasMore ? `${number(lockCount)}+ locks` : pluralize(lockCount, 'lock')}</span>
   `
   return html`<ul class="folders" aria-label="Folders">
@@ -87,10 +89,10 @@ function Folders({ folders }) {
 
 /**
  * @param {readonly LockSummary[]} locks
- * @param {string} [sort]
+ * @param {{ sort?: string, isPage?: boolean }} [order]
  */
-export function lockTable(locks, sort) {
-  return table({ label: 'Locks', rows: locks, keyOf: ({ lock }) => lock, sort }, [
+export function lockTable(locks, order) {
+  return table({ label: 'Locks', rows: locks, keyOf: ({ lock }) => lock, ...order }, [
     {
       title: 'Lock',
       cell: ({ lock, withheldBy }) => [lockLink(lock), withheldBy && [' ', withheldBadge(withheldBy)]],

@@ -2,6 +2,7 @@
 import { html, render, useLayoutEffect, useState } from './preact.js'
 import { storedKey, storeKey } from './access-key.js'
 import { ClusterPage } from './cluster-page.js'
+import { DialogHost } from './confirm-dialog.js'
 import { ElectionsPage } from './elections-page.js'
 import { useEvents } from './events.js'
 import { GroupPage } from './group-page.js'
@@ -11,22 +12,24 @@ import { Layout, Navigation, Status } from './layout.js'
 import { useLive } from './live.js'
 import { LockPage } from './lock-page.js'
 import { LocksPage } from './locks-page.js'
-import { OutageBanner } from './outage-banner.js'
+import { failureNotice, OutageBanner } from './outage-banner.js'
 import { PartitionsPage } from './partitions-page.js'
 import { useRoute } from './router.js'
+import { useScrollPosition } from './scroll.js'
 import { SessionPage } from './session-page.js'
 import { SessionsPage } from './sessions-page.js'
 import { isStale, Staleness } from './staleness.js'
-import { Account, SignIn } from './sign-in.js'
+import { Account, ReadScope, SignIn } from './sign-in.js'
 
 /** @import { Caller } from './responses.d.ts' */
 
+const all = () => ({})
 const byName = (/** @type {URLSearchParams} */ query) => ({ lock: query.get('name') })
 const byPrefix = (/** @type {URLSearchParams} */ query) => ({ prefix: query.get('prefix') })
 const byGroup = (/** @type {URLSearchParams} */ query) => ({ prefix: `${query.get('name')}/` })
 
 /** Each route names its component, its navigation entry, and the locks whose events refresh it. */
-const home = { page: '', view: ClusterPage, entry: 'Cluster', locks: byPrefix }
+const home = { page: '', view: ClusterPage, entry: 'Cluster', locks: all }
 const pages = [
   { page: 'locks', view: LocksPage, entry: 'Locks', locks: byPrefix },
   { page: 'lock', view: LockPage, entry: 'Locks', locks: byName },
@@ -35,8 +38,8 @@ const pages = [
   { page: 'job', view: JobPage, entry: 'Jobs', locks: byName },
   { page: 'partitions', view: PartitionsPage, entry: 'Partitions', locks: byPrefix },
   { page: 'group', view: GroupPage, entry: 'Partitions', locks: byGroup },
-  { page: 'sessions', view: SessionsPage, entry: 'Sessions', locks: byPrefix },
-  { page: 'session', view: SessionPage, entry: 'Sessions', locks: byPrefix },
+  { page: 'sessions', view: SessionsPage, entry: 'Sessions', locks: all },
+  { page: 'session', view: SessionPage, entry: 'Sessions', locks: all },
 ]
 
 /** @param {import('./live.js').Read} read */
@@ -63,7 +66,13 @@ function Console() {
   const needsKey = caller?.mode === 'require' && caller.identity === null
   if (rejection !== null || needsKey || wantsSignIn)
     return html`<${Layout}><${SignIn} rejection=${rejection} needsKey=${needsKey} onKey=${changeKey} /><//>`
-  if (caller === null) return html`<${Layout}><${OutageBanner} data=${null} failure=${failure} /><//>`
+  // Without a leader, a node cannot tell whether it has missed a new key. Another key may still work.
+  const signOut =
+    key !== null &&
+    failure !== null &&
+    html`<div class="aside"><button onClick=${() => changeKey(null)}>Sign out</button></div>`
+  if (caller === null)
+    return html`<${Layout} header=${signOut}><div role="status">${failure && failureNotice(null, failure)}</div><//>`
   const account = html`<${Account}
     caller=${caller}
     signIn=${() => setWantsSignIn(true)}
@@ -74,17 +83,20 @@ function Console() {
 
 /** @param {{ caller: Caller, account: unknown }} props */
 function Pages({ caller, account }) {
-  const { page, query } = useRoute()
+  const route = useRoute()
+  const { page, query } = route
   const { view, entry, locks } = pages.find((known) => known.page === page) ?? home
   const cluster = useLive(readCluster, [], { hasEvents: false })
   const isLive = useEvents(locks(query))
   const subject = `${page} ${query.get('name') ?? query.get('id')}`
+  useScrollPosition(route, `${subject} ${query.get('prefix')} ${query.get('cursor')}`)
   const header = html`<${Navigation} current=${entry} />
-    <div class="aside"><${Status} ...${cluster} isLive=${isLive} />${account}</div>`
+    <div class="aside"><a href="docs">API</a><${Status} ...${cluster} isLive=${isLive} />${account}</div>`
   return html`<${Layout} header=${header} subject=${subject}>
     <${OutageBanner} ...${cluster} />
+    <${ReadScope} caller=${caller} />
     <${Staleness.Provider} value=${isStale(cluster)}>
-      <${view} key=${subject} query=${query} cluster=${cluster} caller=${caller} />
+      <${DialogHost}><${view} key=${subject} query=${query} cluster=${cluster} caller=${caller} /><//>
     <//>
   <//>`
 }

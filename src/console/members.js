@@ -13,11 +13,13 @@ const normalLagEntries = 150
 /** Nodes start to log warnings at the same time. */
 const expiryWarningMs = 30 * 86_400_000
 
-/** @param {{ cluster: Cluster }} props */
-export function Members({ cluster }) {
+/** @param {{ cluster: Cluster, isCurrent: boolean }} props `isCurrent`: whether the node still responds */
+export function Members({ cluster, isCurrent }) {
   const { members, leader, self } = cluster
-  const isReported = members.some(({ lagEntries }) => lagEntries !== undefined)
+  const isReported = isCurrent && members.some(({ lagEntries }) => lagEntries !== undefined)
   const usesTls = members.some(({ certificates = [] }) => certificates.length > 0)
+  const outdated = unknown(`${self} no longer reports the state of the members`)
+  const toneOf = (/** @type {Member} */ { reachable }) => (isCurrent ? (reachable ? 'good' : 'bad') : 'plain')
   const address = (/** @type {Member} */ { id, httpUrl }) =>
     httpUrl &&
     html`<span class="copyable"
@@ -30,12 +32,12 @@ export function Members({ cluster }) {
     note=${isReported ? `Replication lag as reported by the leader (${leader})` : null}
   >
     ${table({ label: 'Members', rows: members, keyOf: ({ id }) => id }, [
-      { title: 'Member', cell: ({ id, reachable }) => html`<b class=${reachable ? 'dot good' : 'dot bad'}>${id}</b>` },
-      { title: 'Role', cell: roleOf },
+      { title: 'Member', cell: (member) => html`<b class="dot ${toneOf(member)}">${member.id}</b>` },
+      { title: 'Role', cell: (member) => (isCurrent ? roleOf(member) : outdated) },
       {
         title: 'Lag',
         hint: 'Committed log entries that the member does not have yet',
-        cell: (member) => lagText(member, cluster),
+        cell: (member) => (isCurrent ? lagText(member, cluster) : outdated),
       },
       ...(usesTls ? [{ title: 'Certificate', cell: firstExpiry }] : []),
       { title: 'Version', cell: ({ program }) => program },

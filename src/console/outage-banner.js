@@ -1,4 +1,4 @@
-// The banner shown on every page when the cluster has no leader or is in quarantine, or the node is unreachable.
+// The banner shown on every page when the cluster has no leader or is in quarantine, or the node cannot be read.
 import { html } from './preact.js'
 import { duration, pluralize, sentence } from './format.js'
 import { isOutage } from './live.js'
@@ -7,24 +7,40 @@ import { linkWith } from './router.js'
 /** @param {import('./live.js').Live<import('./responses.d.ts').Cluster>} props */
 export function OutageBanner({ data, failure }) {
   return html`<div role="status">
-    ${failure !== null && isOutage(failure) ? unreachableNotice(data, failure) : (noLeaderNotice(data) ?? quarantineNotice(data))}
+    ${failure !== null && isOutage(failure) ? failureNotice(data, failure) : (notLoadedNotice(data) ?? noLeaderNotice(data) ?? quarantineNotice(data))}
   </div>`
+}
+
+/** @param {import('./responses.d.ts').Cluster | null} cluster */
+function notLoadedNotice(cluster) {
+  if (cluster?.isLoaded !== false) return null
+  const { self, leader } = cluster
+  return html`<section class="notice bad">
+    <h2>${self} has not loaded its data yet</h2>
+    <p>
+      ${leader === null ? `The cluster has no leader. ${whyNoLeader(cluster)} ` : null}
+      ${`${self} shows locks, jobs and sessions once a leader has confirmed its log.`}
+    </p>
+  </section>`
 }
 
 /** @param {import('./responses.d.ts').Cluster | null} cluster */
 function noLeaderNotice(cluster) {
   if (cluster === null || cluster.leader !== null) return null
-  const { self } = cluster
-  const members = votersOf(cluster)
-  const reachableCount = members.filter(({ reachable }) => reachable).length
-  const hasQuorum = reachableCount * 2 > members.length
   return html`<section class="notice bad">
     <h2>The cluster has no leader</h2>
     <p>
-      ${hasQuorum ? 'An election is in progress. ' : `${self} can reach only ${reachableCount} of ${pluralize(members.length, 'voter')}, which is not a quorum. `}
-      ${`Without a leader, locks cannot be acquired, renewed or released. This page shows the last state known to ${self}.`}
+      ${`${whyNoLeader(cluster)} Without a leader, locks cannot be acquired, renewed or released. This page shows the last state known to ${cluster.self}.`}
     </p>
   </section>`
+}
+
+/** @param {import('./responses.d.ts').Cluster} cluster */
+function whyNoLeader(cluster) {
+  const voters = votersOf(cluster)
+  const reachableCount = voters.filter(({ reachable }) => reachable).length
+  if (reachableCount * 2 > voters.length) return 'An election is in progress.'
+  return `${cluster.self} can reach only ${reachableCount} of ${pluralize(voters.length, 'voter')}, which is not a quorum.`
 }
 
 /** @param {import('./responses.d.ts').Cluster | null} cluster */
@@ -48,14 +64,15 @@ function quarantineNotice(cluster) {
 
 /**
  * @param {import('./responses.d.ts').Cluster | null} cluster
- * @param {Error} failure
+ * @param {import('./api.js').ApiError} failure
  */
-function unreachableNotice(cluster, failure) {
+export function failureNotice(cluster, failure) {
   const others = (cluster?.members ?? []).filter(({ id, httpUrl }) => id !== cluster?.self && isWebAddress(httpUrl))
+  const problem = failure.code === 'unreachable' ? 'is not responding' : 'cannot serve the console'
   return html`<section class="notice bad">
-    <h2>${cluster?.self ?? 'The node'} is not responding</h2>
+    <h2>${cluster?.self ?? 'The node'} ${problem}</h2>
     <p>
-      ${sentence(failure.message)} The console retries every two seconds.
+      ${sentence('The last request failed', failure.message)} The console retries every two seconds.
       ${cluster === null ? null : ' The data below may be out of date.'}${others.length === 0 ? null : ' Other nodes: '}
       ${others.map(({ id, httpUrl }, i) => html`${i === 0 ? '' : ', '}<a href="${httpUrl}/${linkWith({})}">${id}</a>`)}
     </p>

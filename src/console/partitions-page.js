@@ -1,10 +1,9 @@
 // The partitions page: lists the groups of `client.partitions`, and how many of their partitions are not running.
 import { html } from './preact.js'
-import { badge, Card, empty, loaded, lockLink, Title } from './components.js'
+import { badge, Card, empty, healthBadge, loaded, lockLink, Title, uncheckedCard } from './components.js'
 import { number } from './format.js'
-import { pageParams, Pager, Search } from './lists.js'
+import { emptyList, NamePager, pageParams, Search } from './lists.js'
 import { useLive } from './live.js'
-import { healthBadge } from './staleness.js'
 import { table } from './table.js'
 
 /** @import { Groups } from './responses.d.ts' */
@@ -14,7 +13,7 @@ export function PartitionsPage({ query }) {
   const { prefix, cursor } = pageParams(query)
   /** @type {import('./live.js').Live<Groups>} */
   const live = useLive((read) => read('v1/partitions', { prefix, cursor }), [prefix, cursor])
-  const none = empty(`There are no ${prefix ? 'matching ' : ''}partition groups.`)
+  const none = emptyList(`There are no ${prefix ? 'matching ' : ''}partition groups.`, { prefix, cursor })
   return html`
     <${Title} text="Partitions"><${Search} prefix=${prefix} /><//>
     <${Card}>
@@ -23,27 +22,28 @@ export function PartitionsPage({ query }) {
         isPartial ? html`<p class="more">The cluster has too many sessions to find every group.</p>` : null,
       ])}
     <//>
-    <${Pager} cursor=${cursor} next=${live.data?.cursor} />
+    <${NamePager} next=${live.data?.cursor} />
   `
 }
 
 /** The card of the overview. It is hidden if all groups were checked and all their partitions are running. */
 export function IdlePartitions() {
   /** @type {import('./live.js').Live<Groups>} */
-  const { data } = useLive((read) => read('v1/partitions', { limit: 1000 }), [], { hasEvents: false })
-  const affected = data?.groups.filter(({ notRunning }) => notRunning > 0) ?? []
-  const isPartial = data !== null && (data.isPartial || data.cursor !== null)
+  const live = useLive((read) => read('v1/partitions', { limit: 1000 }), [], { hasEvents: false })
+  const title = 'Partitions that are not running'
+  if (live.data === null) return uncheckedCard(title, live)
+  const affected = live.data.groups.filter(({ notRunning }) => notRunning > 0)
+  const isPartial = live.data.isPartial || live.data.cursor !== null
   if (affected.length === 0 && !isPartial) return null
   const worst = affected.toSorted((a, b) => b.notRunning - a.notRunning).slice(0, 5)
-  return html`<${Card} title="Partitions that are not running" note=${html`<a href="#/partitions">View all</a>`}>
+  return html`<${Card} title=${title} note=${html`<a href="#/partitions">View all</a>`}>
     ${affected.length === 0 ? empty('None were found.') : groupTable(worst, affected.length)}
     ${isPartial ? html`<p class="more">The cluster has too many groups or sessions to check them all here.</p>` : null}
   <//>`
 }
 
 /** @param {Groups['groups'][number]} group */
-export function runningBadge({ partitionCount, running, notRunning, workerCount, paused = 0 }) {
-  const stillRunning = running - (partitionCount - notRunning - paused)
+export function runningBadge({ notRunning, workerCount, paused = 0, stillRunning = 0 }) {
   if (notRunning === 0 && paused > 0)
     return badge('warn', `${number(paused)} paused${stillRunning > 0 ? `, ${number(stillRunning)} still running` : ''}`)
   if (workerCount === 0) return badge('bad', 'no workers')

@@ -1,35 +1,44 @@
 // Pauses in the console: the list on the overview, the notice on the page of a paused lock, and the buttons for both.
 import { html, useRef, useState } from './preact.js'
-import { mayOperate } from './access-key.js'
 import { ApiError, call, withQuery } from './api.js'
-import { badge, Card, definitionList, Name } from './components.js'
-import { ConfirmDialog, Report } from './confirm-dialog.js'
-import { duration, sentence, timestamp } from './format.js'
+import { badge, Card, definitionList, Name, quoted, uncheckedCard } from './components.js'
+import { ActionButton, ConfirmDialog, reportOf } from './confirm-dialog.js'
+import { duration, timestamp } from './format.js'
 import { ownerName } from './holders.js'
-import { useLive } from './live.js'
+import { isLoading, useLive } from './live.js'
+import { otherLosses, unannouncedSessions } from './revoked-sessions.js'
 import { linkTo } from './router.js'
+import { findPause, isInScope, mayOperateScope, overlaps, scopeFields, scopeOf } from './scopes.js'
+import { stopWork, useRevokedSessions } from './stop-work.js'
 import { table } from './table.js'
 
-/** @import { Caller, Lock, LockSummary, Locks, Pause, Paused } from './responses.d.ts' */
+/** @import { Caller, Lock, Pause, Paused } from './responses.d.ts' */
+/** @import { Scope } from './scopes.js' */
 
-/** @typedef {{ name: string, isPrefix: boolean }} Scope one lock, or all locks whose names start with a prefix */
+/** The time that a pause has left can grow a little, because nodes estimate it. */
+const endToleranceMs = 5000
+
+/** @returns {import('./live.js').Live<readonly Pause[]>} */
+export function usePauses() {
+  return useLive(async (read) => (await read('v1/pauses')).pauses, [], { hasEvents: false })
+}
 
 /** Hidden while there is none. @param {{ caller: Caller }} props */
 export function Pauses({ caller }) {
-  /** @type {import('./live.js').Live<{ pauses: Pause[] }>} */
-  const { data } = useLive((read) => read('v1/pauses'), [], { hasEvents: false })
-  if (data === null || data.pauses.length === 0) return null
+  const live = usePauses()
+  if (live.data === null) return uncheckedCard('Pauses', live)
+  if (live.data.length === 0) return null
   return html`<${Card} tone="warn" title="Paused" note="No new grants are made for these locks">
-    ${table({ label: 'Pauses', rows: data.pauses, keyOf: ({ scope }) => scope }, [
+    ${table({ label: 'Pauses', rows: live.data, keyOf: ({ scope }) => scope }, [
       { title: 'Scope', cell: scopeLink },
-      { title: 'Reason', cell: ({ reason }) => reason && html`<${Name} text=${reason} />` },
+      { title: 'Reason', kind: 'detail', cell: ({ reason }) => reason && html`<${Name} text=${reason} />` },
       { title: 'Paused by', kind: 'minor', cell: operatorName },
       { title: 'Since', kind: 'minor quiet', cell: ({ pausedAt }) => timestamp(pausedAt) },
       { title: 'Ends', cell: endText },
       {
         title: 'Actions',
         kind: 'number unlabeled',
-        cell: (pause) => html`<${ResumeButton} pause=${pause} caller=${caller} />`,
+        cell: (pause) => html`<span class="actions"><${ResumeButton} pause=${pause} caller=${caller} /></span>`,
       },
     ])}
   <//>`
@@ -54,19 +63,6 @@ function pauseDetails(pause) {
     Since: timestamp(pause.pausedAt),
     Ends: endText(pause),
   }
-}
-
-/**
- * The pauses that cover all locks with this prefix.
- * @param {string | null} prefix
- */
-export function usePausesOf(prefix) {
-  /** @type {import('./live.js').Live<{ pauses: Pause[] }>} */
-  const { data } = useLive(async (read) => (prefix === null ? { pauses: [] } : read('v1/pauses')), [prefix], {
-    hasEvents: false,
-  })
-  const covers = (/** @type {Scope} */ { name, isPrefix }) => isPrefix && prefix?.startsWith(name) === true
-  return data?.pauses.filter((pause) => covers(scopeOf(pause))) ?? []
 }
 
 /** @param {Pause} pause */
@@ -98,17 +94,17 @@ const durations = {
  * @param {{ scope: Scope, caller: Caller, isPaused?: boolean, isRunning?: boolean }} props
  */
 export function PauseButton({ scope, caller, isPaused = false, isRunning = false }) {
-  // The dialog stays open when the pause takes effect, because it may still have to revoke the holders.
-  const [dialog, open] = useState(/** @type {'pause' | 'stop' | null} */ (null))
   if (!mayOperateScope(caller, scope)) return null
-  const button = isPaused
-    ? isRunning && html`<button onClick=${() => open('stop')}>Stop running work</button>`
-    : html`<button title="Stop new grants" onClick=${() => open('pause')}>Pause</button>`
-  return html`${button}${dialog && html`<${dialog === 'pause' ? PauseDialog : StopDialog} scope=${scope} onClose=${() => open(null)} />`}`
+  if (!isPaused)
+    return html`<${ActionButton} title="Stop new grants" dialog=${html`<${PauseDialog} scope=${scope} />`}>Pause<//>`
+  return isRunning && html`<${ActionButton} dialog=${html`<${StopDialog} scope=${scope} />`}>Stop running work<//>`
 }
 
-/** @param {{ scope: Scope, onClose: () => void }} props */
-function PauseDialog({ scope, onClose }) {
+/** @param {{ scope: Scope }} props */
+function PauseDialog({ scope }) {
+  const [stopsWork, setStopsWork] = useState(false)
+  const sessions = useRevokedSessions(stopsWork ? scope : null)
+  const other = findPause(scope, usePauses().data ?? [])
   // A retry meets the pause of the first attempt, so only the first result says what another operator did.
   const first = useRef(/** @type {Paused | null} */ (null))
   const action = async (/** @type {string} */ reason, /** @type {FormData} */ form) => {
@@ -117,8 +113,8 @@ function PauseDialog({ scope, onClose }) {
     /** @type {Paused} */
     const paused = await call('v1/pauses', { method: 'POST', body })
     first.current ??= paused
-    if (form.has('stop')) await stopWork(scope, reason)
-    return previousReport(first.current)
+    const revocations = form.has('stop') ? await stopWork(scope, reason) : []
+    return reportOf([previousPause(first.current), unannouncedSessions(revocations, sessions.data)])
   }
   const fields = html`
     <label>
@@ -129,151 +125,110 @@ function PauseDialog({ scope, onClose }) {
       </select>
     </label>
     <label class="option">
-      <input type="checkbox" name="stop" />
+      <input type="checkbox" name="stop" checked=${stopsWork} onChange=${() => setStopsWork(!stopsWork)} />
       Stop running work
       <span class="quiet">Revokes the current holders. Otherwise they keep their locks, and their work continues.</span>
     </label>
+    ${stopsWork ? otherLosses(sessions, ({ lock }) => isInScope(lock, scope)) : null}
   `
-  return html`<${ConfirmDialog} label="Pause" tone="good" fields=${fields} action=${action} onClose=${onClose}>
+  const change = other && [pauseText(other), ' Of two pauses, the one that ends later is kept.']
+  return html`<${ConfirmDialog}
+    label="Pause"
+    tone="good"
+    fields=${fields}
+    action=${action}
+    change=${change}
+    isLoading=${stopsWork && isLoading(sessions)}
+  >
     <p>The cluster makes no new grant for ${scopePhrase(scope)}. Waiters keep their order.</p>
   <//>`
+}
+
+/** Describes a pause that was made while a dialog was open. @param {Pause} pause */
+function pauseText(pause) {
+  const reason = pause.reason && [': ', quoted(pause.reason)]
+  return ['Meanwhile, ', operatorName(pause), ' has paused this scope', reason, `. That pause ends ${endText(pause)}.`]
 }
 
 /**
  * Describes the pause that the scope already had, if any.
  * @param {Paused} paused
  */
-function previousReport({ previous, kept }) {
-  if (previous === undefined) return undefined
+function previousPause({ previous, kept }) {
+  if (previous === undefined) return null
   const outcome = kept
     ? 'That pause ends later, so it was kept. To shorten it, run holdfast pause with --shorten.'
     : 'Your pause has replaced that one.'
-  return new Report(html`
+  return html`
     <p><${Name} text=${previous.scope} />${` was already paused. ${outcome}`}</p>
     ${definitionList({ 'Paused by': operatorName(previous), ...pauseDetails(previous) })}
-  `)
+  `
 }
 
-/** @param {{ scope: Scope, onClose: () => void }} props */
-function StopDialog({ scope, onClose }) {
-  const action = (/** @type {string} */ reason) => stopWork(scope, reason)
-  return html`<${ConfirmDialog} label="Stop running work" tone="good" action=${action} onClose=${onClose}>
+/** @param {{ scope: Scope }} props */
+function StopDialog({ scope }) {
+  const sessions = useRevokedSessions(scope)
+  const { data: pauses } = usePauses()
+  const isResumed = pauses?.every((pause) => !overlaps(scopeOf(pause), scope))
+  const action = async (/** @type {string} */ reason) =>
+    reportOf([unannouncedSessions(await stopWork(scope, reason), sessions.data)])
+  return html`<${ConfirmDialog}
+    label="Stop running work"
+    tone="good"
+    action=${action}
+    change=${isResumed && 'The pause has ended meanwhile, so no holder will be revoked.'}
+    isLoading=${isLoading(sessions)}
+  >
     <p>The holders of ${scopePhrase(scope)} are told to stop, and can no longer renew their locks.</p>
+    ${otherLosses(sessions, ({ lock }) => isInScope(lock, scope))}
   <//>`
-}
-
-/**
- * Revokes the holders of a paused scope, as `holdfast pause --revoke` does. A holder that cannot be revoked does not
- * spare the others.
- * @param {Scope} scope
- * @param {string} reason
- */
-async function stopWork(scope, reason) {
-  /** @type {string[]} */
-  const failures = []
-  const noteFailure =
-    (/** @type {string} */ name) =>
-    (/** @type {ApiError} */ { message }) =>
-      failures.push(`${name}: ${sentence(message)}`)
-  try {
-    for await (const locks of lockPages(scope))
-      await Promise.all(locks.map((lock) => revokeHolders(lock, reason).catch(noteFailure(lock.lock))))
-  } catch (/** @type {any} */ failure) {
-    noteFailure(scope.name)(failure)
-  }
-  if (failures.length > 0)
-    throw new ApiError({
-      code: 'incomplete',
-      detail: `Some work may still be running. It is safe to retry. ${failures[0]}`,
-    })
-}
-
-/**
- * @param {Scope} scope
- * @returns {AsyncGenerator<readonly (Lock | LockSummary)[]>}
- */
-async function* lockPages({ name, isPrefix }) {
-  if (!isPrefix) return yield [await call(`v1/locks/${encodeURIComponent(name)}`)]
-  /** @type {string | null} */
-  let cursor = null
-  do {
-    /** @type {Locks} */
-    const page = await call(withQuery('v1/locks', { prefix: name, cursor }))
-    yield page.locks
-    cursor = page.cursor
-  } while (cursor !== null)
-}
-
-/** The most grants that one revocation without a token covers. */
-const revokedPerCall = 2000
-
-/**
- * A token cannot affect a later holder, should the pause end now. But a listing has only the first tokens.
- * @param {Lock | LockSummary} lock
- * @param {string} reason
- */
-async function revokeHolders({ lock, pause, holders, holderCount = holders.length }, reason) {
-  if (pause === undefined) throw new ApiError({ code: 'incomplete', detail: 'its pause has ended' })
-  const tokens =
-    holderCount === holders.length
-      ? holders.filter(({ mode, revoked }) => mode !== 'resting' && !revoked).map(({ token }) => token)
-      : Array.from({ length: Math.ceil(holderCount / revokedPerCall) }, () => undefined)
-  for (const token of tokens)
-    await call(`v1/locks/${encodeURIComponent(lock)}/revoke`, { method: 'POST', body: { token, reason } }).catch(
-      (/** @type {ApiError} */ failure) => {
-        if (failure.code !== 'token_stale') throw failure
-      },
-    )
 }
 
 /** @param {{ pause: Pause, caller: Caller }} props */
 function ResumeButton({ pause, caller }) {
+  if (!mayOperateScope(caller, scopeOf(pause))) return null
+  const dialog = html`<${ResumeDialog} pause=${pause} />`
+  return html`<${ActionButton} aria-label="Resume ${pause.scope}" dialog=${dialog}>Resume<//>`
+}
+
+/** @param {{ pause: Pause }} props */
+function ResumeDialog({ pause }) {
   const scope = scopeOf(pause)
-  const [isOpen, setOpen] = useState(false)
-  if (!mayOperateScope(caller, scope)) return null
-  const action = () => call(withQuery('v1/pauses', scopeFields(scope)), { method: 'DELETE' })
-  return html`<button aria-label="Resume ${pause.scope}" onClick=${() => setOpen(true)}>Resume</button> ${
-      isOpen &&
-      html`<${ConfirmDialog}
-        label="Resume"
-        startsWork
-        checkFirst="the pauses"
-        action=${action}
-        onClose=${() => setOpen(false)}
-      >
-        <p>The waiters for ${scopePhrase(scope)} get their locks, unless another pause covers them.</p>
-      <//>`
-    }`
+  const { data: pauses } = usePauses()
+  const others = pauses?.filter((other) => other.scope !== pause.scope && overlaps(scopeOf(other), scope)) ?? []
+  const action = async () => {
+    // The request names only the scope, so it would also end a pause that the operator has not seen.
+    const change = changeOf(pause, (await call('v1/pauses')).pauses)
+    if (change !== null) throw new ApiError({ code: 'changed', detail: `Nothing was resumed. ${change}` })
+    return call(withQuery('v1/pauses', scopeFields(scope)), { method: 'DELETE' })
+  }
+  const change = pauses && changeOf(pause, pauses)
+  return html`<${ConfirmDialog} label="Resume" startsWork checkFirst="the pauses" action=${action} change=${change}>
+    <p>The waiters for ${scopePhrase(scope)} get their locks, unless another pause covers them.</p>
+    ${definitionList({
+      'Paused by': operatorName(pause),
+      ...pauseDetails(pause),
+      'Still paused afterwards':
+        others.length === 0 ? null : html`<${Name} text=${others.map((other) => other.scope).join(', ')} />`,
+    })}
+  <//>`
 }
 
 /**
- * @param {Caller} caller
- * @param {Scope} scope
- */
-function mayOperateScope(caller, { name, isPrefix }) {
-  // No lock name has a control character, so only a permission for a prefix covers this name.
-  return mayOperate(caller, isPrefix ? `${name}\n` : name)
-}
-
-const looksLikePrefix = (/** @type {string} */ text) => /[/*]$/.test(text)
-
-/**
+ * Says what has become of a pause, or returns null if it is unchanged.
  * @param {Pause} pause
- * @returns {Scope}
+ * @param {readonly Pause[]} pauses
  */
-function scopeOf({ scope, lock }) {
-  if (lock !== undefined) return { name: lock, isPrefix: false }
-  return { name: scope.replace(/\*$/, ''), isPrefix: looksLikePrefix(scope) }
-}
-
-/**
- * The fields with which a request names the scope.
- * @param {Scope} scope
- * @returns {{ scope: string, exact?: true }}
- */
-function scopeFields({ name, isPrefix }) {
-  if (isPrefix) return { scope: name.endsWith('/') ? name : `${name}*` }
-  return looksLikePrefix(name) ? { scope: name, exact: true } : { scope: name }
+function changeOf(pause, pauses) {
+  const current = findPause(scopeOf(pause), pauses)
+  if (current === undefined) return 'This pause has ended meanwhile.'
+  const isSame =
+    current.pausedAt === pause.pausedAt &&
+    current.reason === pause.reason &&
+    current.owner === pause.owner &&
+    current.identity === pause.identity &&
+    (current.endsInMs ?? Infinity) <= (pause.endsInMs ?? Infinity) + endToleranceMs
+  return isSame ? null : 'Another pause has replaced this one meanwhile. Close this dialog to see it.'
 }
 
 /** @param {Scope} scope */
@@ -291,6 +246,6 @@ function scopeLink(pause) {
 
 /** @param {Pause} pause */
 function operatorName({ owner, identity }) {
-  if ((owner ?? identity) === null) return 'An operator'
+  if ((owner ?? identity) === null) return 'an operator'
   return ownerName({ owner, session: null, ...(identity !== null && { identity }) })
 }

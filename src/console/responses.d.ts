@@ -12,6 +12,7 @@ export type Folder = NonNullable<Locks['folders']>[number]
 export type Lock = Static<typeof api.LockView>
 export type Holder = Lock['holders'][number]
 export type Waiter = Lock['queue'][number]
+export type Revocation = Static<typeof api.RevokeResponse>
 export type Sessions = Static<typeof api.SessionsView>
 export type Session = Static<typeof api.SessionView>
 export type Jobs = Static<typeof api.JobsView>

@@ -6,7 +6,7 @@ import { withQuery } from './api.js'
 /** @typedef {{ page: string, query: URLSearchParams }} Route */
 
 /** @returns {Route} */
-function currentRoute() {
+export function currentRoute() {
   const [page = '', ...query] = location.hash.replace(/^#\/?/, '').split('?')
   return { page, query: new URLSearchParams(query.join('?')) }
 }

@@ -1,19 +1,19 @@
 // The page of one session: its held and awaited locks, with buttons to revoke or end the session.
-import { html, useState } from './preact.js'
+import { html } from './preact.js'
 import { mayOperate } from './access-key.js'
 import { call, withQuery } from './api.js'
-import { badge, Card, definitionList, empty, loaded, lockLink, Metadata, Title } from './components.js'
-import { ConfirmDialog } from './confirm-dialog.js'
+import { Card, definitionList, empty, loaded, lockLink, Metadata, Name, Title } from './components.js'
+import { ActionButton, ConfirmDialog } from './confirm-dialog.js'
 import { copyable } from './copy-button.js'
 import { duration, number, pluralize } from './format.js'
-import { modeNames } from './holders.js'
+import { modeNames, revokedBadge, sequenceColumn } from './holders.js'
 import { useLive } from './live.js'
+import { sessionLosses, sessionName } from './revoked-sessions.js'
 import { unlessStale } from './staleness.js'
-import { collator, table } from './table.js'
+import { collator, pagedTable } from './table.js'
 
 /** @import { Caller, Session } from './responses.d.ts' */
 
-const maxRows = 100
 /** @type {Record<string, string>} */
 const notFoundMessages = {
   session_ended: 'This session has ended, and its locks were released.',
@@ -31,17 +31,14 @@ export function SessionPage({ query, caller }) {
     <${Card}>
       <div class="lead">
         <p>${unlessStale(expiryText(session), 'Its expiry is unknown')}</p>
-        ${session.revoked ? badge('warn', 'revoked') : null}
-        ${
-          mayOperate(caller)
-            ? html`<div class="actions">
-                <${Revoke} path=${path} session=${session} />
-                <${End} path=${path} session=${session} />
-              </div>`
-            : null
-        }
+        ${session.revoked ? revokedBadge() : null} ${mayOperate(caller) ? buttons({ path, session }) : null}
       </div>
-      ${definitionList({ TTL: duration(session.ttlMs), Identity: session.identity ?? null, 'Session ID': copyable(session.session, 'session ID') })}
+      ${definitionList({
+        TTL: duration(session.ttlMs),
+        'Revocation reason': session.reason === undefined ? null : html`<${Name} text=${session.reason} />`,
+        Identity: session.identity ?? null,
+        'Session ID': copyable(session.session, 'session ID'),
+      })}
       <${Metadata} metadata=${session.metadata} />
     <//>
     <${Holds} ...${session} />
@@ -57,67 +54,91 @@ export function SessionPage({ query, caller }) {
  * @template {{ lock: string }} Row
  * @param {readonly Row[]} rows
  */
-function firstRows(rows) {
-  return rows.toSorted((a, b) => collator.compare(a.lock, b.lock)).slice(0, maxRows)
+function byLock(rows) {
+  return rows.toSorted((a, b) => collator.compare(a.lock, b.lock))
 }
 
 /** @param {Session} session */
-function Holds({ holds }) {
+function Holds({ holds, revoked }) {
   if (holds.length === 0) return html`<${Card}>${empty('This session holds no locks.')}<//>`
   return html`<${Card} title="Holds ${pluralize(holds.length, 'lock')}">
-    ${table({ label: 'Locks held', rows: firstRows(holds), keyOf: ({ token }) => token, count: holds.length }, [
-      { title: 'Lock', cell: ({ lock }) => lockLink(lock) },
-      { title: 'Mode', kind: 'quiet', cell: ({ mode }) => modeNames[mode] },
-      { title: 'Fencing token', kind: 'number', cell: ({ token }) => copyable(token, `fencing token ${token}`) },
-    ])}
+    ${pagedTable(
+      { label: 'Locks held', param: 'locks', rows: byLock(holds), keyOf: ({ lock, token }) => `${token} ${lock}` },
+      [
+        { title: 'Lock', cell: (hold) => [lockLink(hold.lock), hold.revoked && !revoked && [' ', revokedBadge()]] },
+        { title: 'Mode', kind: 'quiet', cell: ({ mode }) => modeNames[mode] },
+        { title: 'Fencing token', kind: 'number', cell: ({ token }) => copyable(token, `fencing token ${token}`) },
+      ],
+    )}
   <//>`
 }
 
 /** @param {Session} session */
 function Waits({ waits }) {
   if (waits.length === 0) return null
-  const rows = firstRows(waits)
   return html`<${Card} title="Waiting for ${pluralize(waits.length, 'lock')}">
-    ${table(
-      { label: 'Queued requests', rows, keyOf: ({ sequence, lock }) => `${sequence} ${lock}`, count: waits.length },
+    ${pagedTable(
+      {
+        label: 'Queued requests',
+        param: 'waits',
+        rows: byLock(waits),
+        keyOf: ({ sequence, lock }) => `${sequence} ${lock}`,
+      },
       [
         { title: 'Lock', cell: ({ lock }) => lockLink(lock) },
         { title: 'Queue position', kind: 'number', cell: ({ position }) => number(position) },
+        sequenceColumn,
       ],
     )}
   <//>`
 }
 
-/** @param {{ path: string, session: Session }} props */
-function Revoke({ path, session: { holds, revoked } }) {
-  const [isOpen, setOpen] = useState(false)
-  const action = (/** @type {string} */ reason) =>
-    call(withQuery(path, { reason, revoke: 'true' }), { method: 'DELETE' })
-  const dialog = html`<${ConfirmDialog}
-    label="Revoke this session"
-    tone="good"
-    action=${action}
-    onClose=${() => setOpen(false)}
+/** @typedef {{ path: string, session: Session }} Target */
+
+/** @param {Target} target */
+function buttons(target) {
+  const revoke = html`<${ActionButton}
+    class="filled good"
+    title="Safe: two grants never overlap"
+    dialog=${html`<${Revoke} ...${target} />`}
   >
-    <p>The client is notified and can no longer renew the session.</p>
-    <p>The session holds ${pluralize(holds.length, 'lock')}.</p>
+    Revoke this session
+  <//>`
+  return html`<div class="actions">
+    ${target.session.revoked ? null : revoke}
+    <${ActionButton}
+      class="unsafe"
+      title="Unsafe: the client may still be working"
+      dialog=${html`<${End} ...${target} />`}
+    >
+      End this session
+    <//>
+  </div>`
+}
+
+/** @param {Target} target */
+function Revoke(target) {
+  const { current, change } = useCurrentState(target)
+  const action = (/** @type {string} */ reason) =>
+    call(withQuery(target.path, { reason, revoke: 'true' }), { method: 'DELETE' })
+  return html`<${ConfirmDialog} label="Revoke this session" tone="good" action=${action} change=${change}>
+    <p>${['The client is notified and can no longer renew the session ', sessionName(current), '.']}</p>
+    ${sessionLosses(current)}
     <p>
       It keeps each lock until the client releases it or the session expires, so two grants never overlap. Work that
       ignores the loss can still overlap with the next holder, and needs a guard.
     </p>
   <//>`
-  return html`${revoked ? null : html`<button class="filled good" title="Safe: two grants never overlap" onClick=${() => setOpen(true)}>Revoke this session</button>`}${isOpen ? dialog : null}`
 }
 
-/** @param {{ path: string, session: Session }} props */
-function End({ path, session: { holds, waits } }) {
-  const [isOpen, setOpen] = useState(false)
+/** @param {Target} target */
+function End(target) {
+  const { current, change } = useCurrentState(target)
   const action = (/** @type {string} */ reason) =>
-    call(withQuery(path, { reason, force: 'true' }), { method: 'DELETE' })
-  const dialog = html`<${ConfirmDialog} label="End this session" action=${action} onClose=${() => setOpen(false)}>
-    <p>
-      The session immediately loses ${pluralize(holds.length, 'lock')} and leaves ${pluralize(waits.length, 'queue')}.
-    </p>
+    call(withQuery(target.path, { reason, force: 'true' }), { method: 'DELETE' })
+  return html`<${ConfirmDialog} label="End this session" action=${action} change=${change}>
+    <p>${['The session ', sessionName(current), ' ends immediately.']}</p>
+    ${sessionLosses(current)}
     <p>
       The client keeps working until it notices, so it may overlap with the next holder unless the resource checks
       fencing tokens. To avoid this, revoke the session instead.
@@ -125,9 +146,19 @@ function End({ path, session: { holds, waits } }) {
     <p>Locks with a lock delay stay unavailable until the delay has passed.</p>
     <p>The reason is written to the audit log.</p>
   <//>`
-  return html`<button class="unsafe" title="Unsafe: the client may still be working" onClick=${() => setOpen(true)}>
-      End this session</button
-    >${isOpen ? dialog : null}`
+}
+
+/** Follows the session while a dialog is open. @param {Target} target */
+function useCurrentState({ path, session }) {
+  /** @type {import('./live.js').Live<Session>} */
+  const { data, failure } = useLive((read) => read(path), [path])
+  const current = data ?? session
+  const locksOf = (/** @type {Session} */ { holds, waits }) => [...holds, ...waits].map(({ lock }) => lock).join('\n')
+  if (failure !== null && failure.code in notFoundMessages)
+    return { current, change: 'This session has ended meanwhile.' }
+  if (current.revoked && !session.revoked) return { current, change: 'This session was revoked meanwhile.' }
+  const hasChanged = locksOf(current) !== locksOf(session)
+  return { current, change: hasChanged ? 'Its locks have changed meanwhile. The lists above are up to date.' : null }
 }
 
 /** @param {Session} session */

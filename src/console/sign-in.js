@@ -1,5 +1,6 @@
 // The sign-in form, and the header element that shows the signed-in identity.
 import { html, useLayoutEffect, useRef, useState } from './preact.js'
+import { mayReadAll } from './access-key.js'
 import { call } from './api.js'
 import { Name, Title } from './components.js'
 import { sentence } from './format.js'
@@ -19,11 +20,12 @@ export function SignIn({ rejection, needsKey, onKey }) {
   return html`<form class="card sign-in" onSubmit=${submit}>
     <${Title} text="Sign in" />
     <p class="quiet">
-      The key is stored in this tab until you close it. Create a key with <code>holdfast identity add</code>.
+      The key is stored in this tab until you close it. The cluster's administrator issues keys. A local cluster has one
+      in the file <code>admin.key</code>.
     </p>
     <label>Access key or JWT<input type="password" required autocomplete="off" ref=${field} /></label>
     ${isSecureContext ? null : html`<p class="notice warn">This connection does not use TLS, so the key is sent unencrypted.</p>`}
-    <p role="alert" class="failure">${why && sentence(why.message)}</p>
+    <p role="alert" class="failure">${why && sentence('You are not signed in', why.message)}</p>
     <div class="choice">
       ${needsKey ? null : html`<button type="button" onClick=${() => onKey(null)}>Cancel</button>`}
       <button class="filled good">Sign in</button>
@@ -38,6 +40,13 @@ async function verifyKey(typed) {
     throw new Error('invalid access key. A key starts with hf_, followed by letters and digits')
   await call('v1/access', { key })
   return key
+}
+
+/** Says that the pages leave out what the key may not read. @param {{ caller: import('./responses.d.ts').Caller }} props */
+export function ReadScope({ caller }) {
+  if (mayReadAll(caller)) return null
+  const scopes = html`<${Name} text=${caller.rights.read.join(', ') || 'nothing'} />`
+  return html`<p class="notice plain">${['This key can read ', scopes, '. Other locks are not listed.']}</p>`
 }
 
 /** @param {{ caller: import('./responses.d.ts').Caller, signIn: () => void, signOut: () => void }} props */

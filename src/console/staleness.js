@@ -1,7 +1,6 @@
 // Hides what a page cannot know while its data is stale. Cluster time stops without a leader, so a holder that has long
 // stopped still looks as if it had just renewed its lease.
 import { createContext, html, useContext } from './preact.js'
-import { badge } from './components.js'
 
 /** @import { View } from './preact.js' */
 
@@ -24,10 +23,4 @@ function ByStaleness({ fresh, stale }) {
  */
 export function unlessStale(fresh, stale = 'unknown') {
   return html`<${ByStaleness} fresh=${fresh} stale=${stale} />`
-}
-
-/** A badge for the state of a holder or worker, which is never green in stale data. @type {typeof badge} */
-export function healthBadge(tone, text, hint) {
-  const fresh = badge(tone, text, hint)
-  return tone === 'good' ? unlessStale(fresh, badge('plain', 'unknown', `Before the outage: ${text}`)) : fresh
 }

@@ -74,7 +74,7 @@ t.test('an action whose response is lost is reported as unknown, and can be retr
 t.test('a session can be ended by keyboard, requires a reason, and is written to the audit log', async (t) => {
   const page = await openAs(t, 'admin', `session?id=${await take('forgotten', 'gone')}`)
   await page.getByRole('button', { name: 'End this session' }).press('Enter')
-  const question = page.getByText('The session immediately loses 1 lock')
+  const question = page.getByText('It loses 1 lock')
   await question.waitFor()
   await page.keyboard.type(' \n')
   await page.keyboard.press('Escape')
@@ -160,7 +160,7 @@ for (const [place, name] of [
     t.match(await page.locator('main').innerText(), /Revocation reason\s+it hangs/)
     await page.getByRole('button', { name: `Resume ${name} (exact)` }).click()
     await page.getByRole('dialog').getByRole('button', { name: 'Resume' }).click()
-    await page.getByText('Paused by').waitFor({ state: 'detached' })
+    await page.getByText('Paused by billing').waitFor({ state: 'detached' })
   })
 }
 

@@ -1,9 +1,13 @@
 // Playwright helpers for the console tests. Page errors fail the test.
 import type { Test } from 'tap'
 import { chromium } from 'playwright-core'
-import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
+import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core'
 
-export const sizes = { wide: { width: 1200, height: 800 }, narrow: { width: 375, height: 720 } } as const
+export const sizes = {
+  wide: { width: 1280, height: 800 },
+  medium: { width: 800, height: 800 },
+  narrow: { width: 375, height: 720 },
+} as const
 
 /** Launches the system's Chromium. As root its sandbox is disabled, because it is unsupported there. */
 export function launch(): Promise<Browser> {
@@ -52,14 +56,22 @@ export async function visit(page: Page, { place, heading }: { place: string; hea
 /** The texts in a column of a table, counted from 1. */
 export async function column(page: Page, table: string, number: number): Promise<readonly string[]> {
   const cells = page.getByRole('table', { name: table, exact: true }).locator(`td:nth-child(${number})`)
-  await cells.first().waitFor()
+  await cells.first().waitFor({ state: 'attached' })
   return (await cells.allTextContents()).map((text) => text.trim())
 }
 
-/** Submits the open confirmation dialog with a reason. */
+/** Submits the open confirmation dialog with a reason, once it has loaded the consequences. */
 export async function confirm(page: Page, reason: string): Promise<void> {
   await page.getByLabel('Reason').fill(reason)
-  await page.getByLabel('Reason').press('Enter')
+  await page.locator('dialog .choice button:last-child').click()
+}
+
+/** Presses a button of the page, and returns the dialog that it opens. */
+export async function openDialog(page: Page, button: string): Promise<Locator> {
+  await page.getByRole('button', { name: button, exact: true }).first().click()
+  const dialog = page.getByRole('dialog')
+  await dialog.waitFor()
+  return dialog
 }
 
 /** An expression for the texts of the boxes that overflow. */

@@ -107,7 +107,7 @@ t.test('with very many locks, the browser loads only the displayed page', async 
   await page.keyboard.type('/many/0099')
   await page.getByRole('link', { name: name(99_000) }).waitFor()
   t.equal((await column(page, 'Locks', 1)).length, 100)
-  t.ok(await page.getByText('This is one page of a longer list.').isVisible())
+  t.ok(await page.getByText('This is page 1 of a longer list.').isVisible())
   await page.getByRole('link', { name: 'Next' }).click()
   await page.getByRole('link', { name: name(99_100) }).waitFor()
   await page.goBack()

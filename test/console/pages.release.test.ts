@@ -3,7 +3,7 @@ import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { findings } from './accessibility.ts'
 import { column, launch, open, sizes, tooWide, visit } from './browser.ts'
-import { addDeadlock, fill, pages, pagesWith } from './sample-data.ts'
+import { addDeadlock, addLongTexts, fill, pages, pagesWith, pagesWithLongTexts } from './sample-data.ts'
 
 t.setTimeout(600_000)
 
@@ -143,7 +143,7 @@ t.test('an invalid URL shows an error page', async (t) => {
   ]) {
     await visit(page, { place: 'constructor', heading: pages.cluster.heading })
     await page.goto(`${url}/#/${place}`)
-    await t.resolves(page.getByText(/^Could not load this data\. \S/).waitFor(), place)
+    await t.resolves(page.getByText(/^Could not load this data: \S/).waitFor(), place)
   }
 })
 
@@ -157,4 +157,22 @@ t.test('a wrong browser clock does not change the displayed times', async (t) =>
   t.same(await column(page, 'Runs', 5), started)
   await visit(page, pages.lock)
   t.match(await page.locator('main').innerText(), /for \d+\s(s|min).*in \d+\smin unless renewed/s)
+})
+
+t.test('long names and causes neither squeeze the other columns nor make a row fill the window', async (t) => {
+  await addLongTexts(url)
+  const brokenNames = `[...document.querySelectorAll('td bdi')]
+    .filter((name) => name.textContent.length <= 20)
+    .filter((name) => name.getBoundingClientRect().height > 1.5 * parseFloat(getComputedStyle(name).lineHeight))
+    .map((name) => name.textContent)`
+  const tallRows = `[...document.querySelectorAll('tr')].filter((row) => row.offsetHeight > innerHeight / 3).map((row) => row.textContent)`
+  for (const viewport of [sizes.wide, sizes.medium]) {
+    const page = await open(t, browser, url, { viewport })
+    for (const [name, place] of Object.entries({ ...pagesWith(session), ...pagesWithLongTexts })) {
+      await visit(page, place)
+      const faults = await page.evaluate(`[${tooWide}, ${brokenNames}, ${tallRows}]`)
+      t.same(faults, [[], [], []], `${name} at ${viewport.width} px`)
+    }
+    await page.close()
+  }
 })

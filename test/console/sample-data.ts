@@ -109,6 +109,45 @@ async function addGroup(url: string): Promise<void> {
   }
 }
 
+const longCause =
+  'could not upload the export to s3://acme-production-exports/eu-central-1/2027/01/05/orders.parquet: ' +
+  'connect ETIMEDOUT 10.20.30.40:443 after 3 retries (request 7f3c9a1e5b2d4c68)'
+const longLock = `tenants/${'acme-industrial-holdings-international/'.repeat(4)}${'0123456789abcdef'.repeat(4)}`
+const longOwner = 'invoice-exporter-7d9f8b6c54-x2k8p.billing.svc.cluster.local:4711'
+
+/** The pages that `addLongTexts` adds. */
+export const pagesWithLongTexts = {
+  'long-lock': { place: `lock?name=${longLock}`, heading: longLock },
+  'long-job': { place: 'job?name=jobs/export-orders-to-warehouse', heading: 'jobs/export-orders-to-warehouse' },
+  semaphore: { place: 'lock?name=api/export-slots', heading: 'api/export-slots' },
+  'all-locks': { place: 'locks?view=flat', heading: 'Locks' },
+}
+
+/** Adds the long names, errors and metadata of a real deployment, which the layout must bear. */
+export async function addLongTexts(url: string): Promise<void> {
+  const metadata = { host: longOwner, trace: '4bf92f3577b34da6a3ce929d0e0e4736' }
+  for (let replica = 0; replica < 2; replica++) {
+    const request = { session: await openSession(url, longOwner), owner: longOwner, metadata }
+    await take(url, longLock, request)
+    await take(url, 'api/export-slots', { ...request, limit: 4 })
+  }
+  await take(url, 'leader/exporter', { owner: longOwner, metadata: { value: `https://${longOwner}/${longLock}` } })
+  const job = 'jobs/export-orders-to-warehouse'
+  for (const [once, retryMs] of [
+    ['2027-01-04T02:00:00Z', 0],
+    ['2027-01-05T02:00:00Z', ttlMs],
+  ]) {
+    const token = await take(url, job, { owner: longOwner, once, retryMs })
+    await post(url, job, 'release', { token, outcome: 'failed', cause: longCause })
+  }
+  const schedule = {
+    dueAt: '2999-01-01T02:00:00Z',
+    expression: { cron: '0 2 * * 1-5', timeZone: 'America/Los_Angeles' },
+  }
+  await call(`${url}/v1/jobs/${encodeURIComponent(job)}/schedule`, { body: schedule })
+  await call(`${url}/v1/pauses`, { body: { scope: 'tenants/', owner: longOwner, reason: longCause } })
+}
+
 /** Makes two owners wait for each other. The cluster reports that after five seconds. */
 export async function addDeadlock(url: string): Promise<void> {
   const first = { owner: 'billing-3' }

@@ -1,4 +1,4 @@
-// Saves screenshots of every page at two widths, light and dark, in build/screenshots. With `--docs` it also updates
+// Saves screenshots of every page at three widths, light and dark, in build/screenshots. With `--docs` it also updates
 // the screenshots in the documentation.
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Page, Route } from 'playwright-core'
 import { TestCluster } from '../../src/testing/index.ts'
 import { launch, sizes, visit } from './browser.ts'
-import { addDeadlock, fill, pages, pagesWith } from './sample-data.ts'
+import { addDeadlock, addLongTexts, fill, pages, pagesWith, pagesWithLongTexts } from './sample-data.ts'
 import { startKeyedNode } from './keyed-node.ts'
 
 const directory = 'build/screenshots'
@@ -21,15 +21,22 @@ const page = await browser.newPage()
 await page.goto(leaderUrl())
 if (process.argv.includes('--docs')) await shootForDocs()
 
-for (const [name, place] of Object.entries(pagesWith(session))) {
+await addLongTexts(leaderUrl())
+for (const [name, place] of Object.entries({ ...pagesWith(session), ...pagesWithLongTexts })) {
   await visit(page, place)
   await shoot(name)
 }
 await visit(page, pages.lock)
 await page.getByRole('button', { name: 'Break this lock' }).click()
 await shoot('question')
+await visit(page, pagesWithLongTexts.semaphore)
+await page.getByRole('button', { name: 'Revoke' }).first().click()
+await page.getByText('The whole session').waitFor()
+await shoot('revoke-question')
 await visit(page, pages.group)
 await page.getByRole('button', { name: 'Pause', exact: true }).click()
+await page.getByLabel('Stop running work').check()
+await page.getByText('The whole session').first().waitFor()
 await shoot('pause-question')
 
 await addDeadlock(leaderUrl())
@@ -100,7 +107,7 @@ async function shoot(name: string): Promise<void> {
 }
 
 async function shootForDocs(): Promise<void> {
-  await using sharp = await browser.newPage({ viewport: { width: 900, height: 520 }, deviceScaleFactor: 2 })
+  await using sharp = await browser.newPage({ viewport: { width: 1140, height: 640 }, deviceScaleFactor: 2 })
   await sharp.goto(leaderUrl())
   for (const name of ['lock', 'locks', 'cluster'] as const) {
     await visit(sharp, pages[name])

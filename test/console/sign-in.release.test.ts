@@ -61,6 +61,25 @@ t.test('action buttons appear only where the key has the operate permission', as
   }
 })
 
+t.test('the pages say what a restricted key cannot see, and an error keeps the case of its name', async (t) => {
+  const page = await open(t, browser, node.url)
+  await page.getByRole('heading', { name: 'Sign in' }).waitFor()
+  t.notMatch(await page.locator('main').innerText(), 'identity add', 'that command needs replicated identities')
+  await enterKey(page, keys.reader.key)
+  await page.getByText('These totals count the whole cluster').waitFor()
+  await page.getByText('This key can read billing/. Other locks are not listed.').waitFor()
+  await visit(page, { place: 'sessions', heading: 'Sessions' })
+  await page.getByText('No sessions of this identity are open.').waitFor()
+  await visit(page, { place: 'lock?name=billing2/a', heading: 'billing2/a' })
+  t.match(await page.locator('main').innerText(), ': reader may not read')
+
+  for (const user of ['billing', 'admin'] as const) {
+    const unrestricted = await openAs(t, user, '')
+    await unrestricted.getByRole('link', { name: /^Holders/ }).waitFor()
+    t.notMatch(await unrestricted.locator('main').innerText(), /this key/i, user)
+  }
+})
+
 t.test('when two operators break the same lock, the second gets an error and the next holder keeps it', async (t) => {
   await take('billing/stuck', 'hanging')
   await take('billing/stuck', 'patient')
@@ -69,7 +88,7 @@ t.test('when two operators break the same lock, the second gets an error and the
   for (const page of [first, second]) await page.getByRole('button', { name: 'Break this lock' }).click()
   t.match(
     await first.getByRole('dialog').innerText(),
-    /admin \(hanging\) loses billing\/stuck immediately.\s+admin \(patient\) is next in the queue/,
+    /admin \(hanging\) loses billing\/stuck immediately.\s+Fencing token\s+\d+\s+Session\s+\S+\s+admin \(patient\) is next in the queue/,
   )
   const request = first.waitForRequest(/\/break$/)
   await confirm(first, 'it <b>hangs</b>')
