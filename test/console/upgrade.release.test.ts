@@ -41,7 +41,7 @@ t.test(
     await confirm(page, 'only this lock')
     await page.getByRole('dialog').getByText(`cluster version ${current.clusterVersion}`).waitFor()
     t.match((await last.get('/v1/pauses')).body, { pauses: [{ scope: 'report' }] }, 'the prefix is not paused instead')
-    await page.getByRole('button', { name: 'Cancel' }).click()
+    await page.getByRole('button', { name: 'Close' }).click()
 
     await visit(page, { place: '', heading: 'All 3 members are up' })
     await second.switchTo(current)
