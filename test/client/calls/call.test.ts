@@ -164,6 +164,25 @@ t.test('a call that is not idempotent is not retried once it may have taken effe
   t.equal(world.sent.length, 3)
 })
 
+t.test('a call that is not idempotent stays with a slow node, without a probe', async (t) => {
+  const { world, operations } = start(({ endpoint }) => ({ status: 200, afterMs: endpoint === a ? 3000 : 1 }))
+  await world.run(operations.post('/v1/cluster/transfer', {}))
+  t.same(endpointsTried(world), [a])
+})
+
+t.test('a write names the cluster and goes to the leader, while a stream does neither', async (t) => {
+  const { world, operations } = start(({ isStream }) =>
+    isStream === true ? problem(400, 'invalid_request') : { status: 200, cluster: '0af3', leader: c },
+  )
+  await world.run(operations.get('/v1/cluster'))
+  await world.run(operations.post('/v1/cluster/transfer', {}))
+  await t.rejects(world.run(operations.events({}, {})), { code: 'invalid_request' })
+  t.match(world.sent.slice(1), [
+    { endpoint: c, cluster: '0af3' },
+    { endpoint: b, cluster: null },
+  ])
+})
+
 t.test('a response with wrong types, or about another token, counts as a failure', async (t) => {
   const wrong = [
     { lock: 'x', token: 6, ttlMs: 1000, validForMs: 900 },

@@ -4,7 +4,7 @@ import { HoldfastError } from '../../../src/client/shared/errors.ts'
 import { Scope } from '../../../src/client/locks/scope.ts'
 import { tryWithBackoff } from '../../../src/client/locks/acquire.ts'
 import { ManualLeaseManager } from '../../support/client/client-world.ts'
-import { VirtualEnvironment } from '../../support/client/virtual-environment.ts'
+import { granted, problem, VirtualEnvironment } from '../../support/client/virtual-environment.ts'
 
 t.test('the backoff between attempts stays within minMs and maxMs', async (t) => {
   const pausesOf = async (retry: { attempts: number; minMs?: number; maxMs?: number }) => {
@@ -60,4 +60,28 @@ t.test("wait_timeout states the caller's wait, and not what was left for the las
     const client = new LockClient({ endpoints: ['http://node:1'], onTrouble: () => {} }, environment)
     await t.rejects(environment.run(client.acquire('busy', { waitMs })), { message: `after a wait of ${waitMs} ms` })
   }
+})
+
+t.test('grants that arrive too late are returned and requested again, for waitMs plus timeoutMs', async (t) => {
+  const environment = new VirtualEnvironment((request) => {
+    if (!request.path.endsWith('/acquire')) return problem(409, 'token_stale')
+    return { status: 200, body: { ...Object(granted(request).body), validForMs: 0 }, afterMs: 100 }
+  })
+  environment.createLeaseManager = () => new ManualLeaseManager()
+  const client = new LockClient({ endpoints: ['http://node:1'], onTrouble: () => {} }, environment)
+  await t.rejects(environment.run(client.acquire('x', { waitMs: 2000, timeoutMs: 1000 })), { code: 'lock_lost' })
+  t.ok(environment.nowMs >= 3000 && environment.nowMs < 3200, `after ${environment.nowMs} ms`)
+})
+
+t.test('the holder of a permit has no fence, whether it has acquired or adopted the permit', async (t) => {
+  const permit = { lock: 'x', token: 5, mode: 'permits', sequence: 7, ttlMs: 30_000, validForMs: 29_900 }
+  const holder = { ...permit, session: null, owner: null, heldMs: 0, expiresInMs: 29_900, metadata: null }
+  const environment = new VirtualEnvironment(({ path, fields: { requestId } }) => ({
+    status: 200,
+    body: path.endsWith('/check') ? { valid: true, holders: [holder] } : { ...permit, requestId },
+  }))
+  environment.createLeaseManager = () => new ManualLeaseManager()
+  const client = new LockClient({ endpoints: ['http://node:1'] }, environment)
+  t.equal((await environment.run(client.acquire('x', { limit: 2 }))).fence, null)
+  t.equal((await environment.run(client.adopt('x', 5))).fence, null)
 })

@@ -260,6 +260,19 @@ t.test('if the renewer crashes, a new one gets all leases with their latest dead
   t.equal(bench.connections, 3)
 })
 
+t.test('no renewer may renew a fixed deadline, or a lease that was left to expire', async (t) => {
+  const bench = new Harness()
+  const fixedIds = () =>
+    bench.posted.splice(0).flatMap((sent) => (sent.kind === 'hold' && sent.lease.isFixed ? sent.lease.id : []))
+  bench.hold()
+  bench.hold({ isFixed: true })
+  bench.hold().letExpire()
+  t.same(fixedIds(), [2])
+  bench.events?.crashed()
+  bench.pass(100)
+  t.same(fixedIds(), [2, 3])
+})
+
 t.test('close() forgets all leases and starts no new renewer', async (t) => {
   const bench = new Harness()
   const kept = bench.hold()
@@ -363,6 +376,8 @@ t.test('a late renewal is reported with the time that is left and the last failu
   const message = 'lock x will be lost in 840 ms unless a renewal succeeds: no route'
   t.same(troubles, [{ kind: 'renewal_late', lock: 'x', message }])
   t.same(bench.lost, [])
+  bench.pass(840)
+  t.match(bench.lost, [{ message: /before its deadline; the last attempt failed: no route/ }])
 })
 
 t.test(
