@@ -103,9 +103,7 @@ export const ClusterView = Type.Object({
         peerUrl: Type.String(),
         learner: Type.Optional(
           Type.Boolean({
-            description:
-              'whether the member is a learner, which is catching up and does not vote; absent in responses from ' +
-              'the oldest nodes',
+            description: 'whether the member is a learner, which is catching up and does not vote',
           }),
         ),
         role: oneOf(['leader', 'follower', 'candidate', 'unknown'], {

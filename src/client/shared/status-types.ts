@@ -76,7 +76,7 @@ export interface Waiter {
   readonly waitEndsInMs?: number | undefined
   /** Whether a call is currently waiting for the response to this request. */
   readonly attended?: boolean | undefined
-  /** The requested mode. The oldest nodes omit it. */
+  /** The requested mode. */
   readonly mode?: Mode | undefined
   /** For a semaphore: the number of permits requested. */
   readonly permits?: number | undefined

@@ -44,7 +44,9 @@ function formatCommand(command: Command, common: readonly Row[], earlier: readon
   const help = command.createHelp()
   const heading = `## ${pathOf(command)}`
   const { examples, remarks } = manPage.addedHelp(command)
-  const exampleBlock = codeBlock('text', examples.replace(/^\s*Examples?:\n/, '').replaceAll(/^ {2}/gm, ''))
+  const exampleText = examples.replace(/^\s*Examples?:\n/, '').replaceAll(/^ {2}/gm, '')
+  // An example that is only the name of the command repeats the usage.
+  const exampleBlock = exampleText.trim() === pathOf(command) ? '' : codeBlock('text', exampleText)
   const summary = [
     sentence(command.description() || command.summary()),
     codeBlock('text', `${pathOf(command)} ${command.usage()}`),

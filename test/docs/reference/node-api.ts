@@ -52,12 +52,14 @@ function formatDeclaration(declaration: Declaration, all: readonly Declaration[]
   const methods = members.filter(({ isMethod }) => isMethod)
   const sources = sourcesOf(declaration, all)
   const sourceList = [...sources].map(([from, names]) => `- From ${linkTo(from, anchors)}: ${names}`)
-  // A signature such as `interface Pause` says no more than the heading.
-  const telling = signatures.map((one) => (one.text === `interface ${name}` ? { ...one, text: '' } : one))
+  // A signature such as `interface Pause` says no more than the heading, and errors.md has the lists of codes.
+  const isCodeList = name.endsWith('ErrorCode')
+  const telling = signatures.map((one) => (isCodeList || one.text === `interface ${name}` ? { ...one, text: '' } : one))
   const methodIndex = methods.map((method) => `[${code(method.name)}](#${anchorOf(methodHeading(name, method))})`)
   return blocks(
     `### ${headingOf(declaration)}`,
     formatSignatures(telling, [name, ...sources.keys()], anchors),
+    isCodeList ? 'This is a union of the strings that [Errors](errors.md) lists.' : '',
 
     table(
       ['Property', 'Type', 'Description'],
