@@ -106,14 +106,16 @@ t.test("a JWT signs in with its identity's permissions, and its expiry signs out
 })
 
 t.test('a key for one prefix sees and changes only that part of the locks and sessions', async (t) => {
-  const [tenant, admin] = [createKey(), createKey()]
+  const tenant = createKey()
+  const admin = createKey()
   const node = await startWithAccess(t, {
     identities: {
       billing: { operate: ['billing/'], keys: [{ id: tenant.id, sha256: tenant.sha256 }] },
       admin: { administer: true, keys: [{ id: admin.id, sha256: admin.sha256 }] },
     },
   })
-  const [asTenant, asAdmin] = [callerAt(node, tenant.key), callerAt(node, admin.key)]
+  const asTenant = callerAt(node, tenant.key)
+  const asAdmin = callerAt(node, admin.key)
   const own = await asTenant.openSession('invoicer')
   const mixed = await asAdmin.openSession('migrator')
   const foreign = await asAdmin.openSession('secret-agent')

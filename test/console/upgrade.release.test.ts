@@ -13,7 +13,9 @@ t.test(
   'the consoles of both releases work in a mixed cluster, and show the upgrade until it is finalized',
   async (t) => {
     const cluster = await MixedCluster.start(t, latestRelease, { isSecure: false })
-    const [first, second, last] = [cluster.member(0), cluster.member(1), cluster.member(2)]
+    const first = cluster.member(0)
+    const second = cluster.member(1)
+    const last = cluster.member(2)
     for (const lock of ['report', 'deploy', 'cache%2F*'])
       await last.post(`/v1/locks/${lock}/acquire`, { ttlMs: 600_000, owner: 'web-1' })
     const oldTab = await open(t, browser, `${first.url}/#/lock?name=deploy`)
