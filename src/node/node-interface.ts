@@ -37,7 +37,7 @@ export type ServedReplica = Pick<
 
 export interface ServedNode extends Pick<
   HoldfastNode,
-  'setup' | 'bootstrapRecord' | 'space' | 'peerVersions' | 'members' | 'configSources' | 'isLeaving'
+  'setup' | 'bootstrapRecord' | 'space' | 'stalls' | 'peerVersions' | 'members' | 'configSources' | 'isLeaving'
 > {
   /** Null until the cluster is bootstrapped. */
   readonly replica: ServedReplica | null

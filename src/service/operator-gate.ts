@@ -4,14 +4,13 @@
 // cannot tell how long a request has waited in the network or in its socket, but it has two signs that the caller is gone.
 import type { ProblemDetails } from '../api/problem.ts'
 import { noLeaderAfterMs, unknownAfterMs } from '../base/timeouts.ts'
-import type { After } from './auth/reauthorizer.ts'
+import type { Stalls } from '../node/host/stalls.ts'
 import type { Responder } from './core/responder.ts'
 import { waitedTooLong } from './core/time-slice.ts'
 import type { EventLoop, TimeSlice } from './core/time-slice.ts'
 import { backup, readIdentities, retireGroup } from './operations/index.ts'
 import type { Operation } from './operations/operation.ts'
 
-const tickMs = 500
 /** A running node can also take this long for a command, so a shorter stall is treated as slowness. */
 const stallMs = unknownAfterMs
 /** The requests that arrived during a stall can wait this long for a time slice. */
@@ -31,17 +30,12 @@ export function isOperatorCommand(operation: Operation): boolean {
 export class OperatorGate {
   readonly #loop: EventLoop
   readonly #slice: TimeSlice
-  readonly #after: After
-  #ranAt: number
-  #resumedAt = -Infinity
-  #isClosed = false
+  readonly #stalls: Stalls
 
-  constructor(loop: EventLoop, slice: TimeSlice, after: After) {
+  constructor(loop: EventLoop, slice: TimeSlice, stalls: Stalls) {
     this.#loop = loop
     this.#slice = slice
-    this.#after = after
-    this.#ranAt = loop.now()
-    this.#tick()
+    this.#stalls = stalls
   }
 
   /** Calls `decided` with null if the command may start, or with its rejection. If the caller is gone, it is not called. */
@@ -60,23 +54,7 @@ export class OperatorGate {
     loop.defer(() => loop.defer(() => loop.defer(decideInSlice)))
   }
 
-  close(): void {
-    this.#isClosed = true
-  }
-
   #isAfterStall(): boolean {
-    this.#detectStall()
-    return this.#loop.now() - this.#resumedAt < backlogMs
-  }
-
-  #tick(): void {
-    this.#detectStall()
-    if (!this.#isClosed) this.#after(tickMs, () => this.#tick())
-  }
-
-  #detectStall(): void {
-    const now = this.#loop.now()
-    if (now - this.#ranAt >= stallMs) this.#resumedAt = now
-    this.#ranAt = now
+    return this.#stalls.msSinceResuming(stallMs) < backlogMs
   }
 }

@@ -130,7 +130,7 @@ export class Service implements Backend {
     this.connections = new Connections(this.authorizer, this.quotas)
     this.metrics = new Metrics(node)
     this.slice = new TimeSlice(options.loop ?? timelessLoop)
-    this.#operatorGate = options.loop === undefined ? null : new OperatorGate(options.loop, this.slice, this.after)
+    this.#operatorGate = options.loop === undefined ? null : new OperatorGate(options.loop, this.slice, node.stalls)
     this.metrics.addOverloadWaits(node, this.slice.waits)
     this.limits = new LimitMonitor(() => this.#limitSources(), log)
     this.limits.addMetrics(this.metrics)
@@ -243,7 +243,6 @@ export class Service implements Backend {
     this.reauthorizer?.close()
     this.limits.close()
     this.cron.close()
-    this.#operatorGate?.close()
     this.authorizer.audit.flush()
   }
 

@@ -6,9 +6,11 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
 import { routes } from '../../src/http/routes.ts'
+import { Stalls } from '../../src/node/host/stalls.ts'
 import { processLoop } from '../../src/service/core/time-slice.ts'
 import { isOperatorCommand } from '../../src/service/operator-gate.ts'
 import { acquire, ask, get, isProblem, post, release, tokenOf } from '../support/http/calling.ts'
+import { override } from '../support/http/isolatable-node.ts'
 import { serve, startOneMember } from '../support/http/one-member.ts'
 
 const member = await startOneMember()
@@ -16,11 +18,10 @@ t.teardown(() => member[Symbol.asyncDispose]())
 
 async function start(t: Test) {
   let now = 0
-  const timers: (() => void)[] = []
-  const app = await serve(member.node, undefined, null, {
-    loop: { ...processLoop, now: () => now },
-    after: (_delayMs, run) => void timers.push(run),
-  })
+  const stalls = new Stalls({ now: () => now })
+  stalls.observe(now)
+  const node = override(member.node, () => ({ stalls }))
+  const app = await serve(node, undefined, null, { loop: { ...processLoop, now: () => now } })
   t.teardown(() => app.close())
   const stall = async (seconds: number): Promise<void> => {
     // The current time slice must end first, because an injected request has no socket with which to wait for the next.
@@ -30,7 +31,7 @@ async function start(t: Test) {
   const run = async (seconds: number): Promise<void> => {
     for (let second = 0; second < seconds; second++) {
       await stall(1)
-      for (const timer of timers.splice(0)) timer()
+      stalls.observe(now)
     }
   }
   return { app, stall, run }

@@ -4,26 +4,32 @@
 import type { Term } from '../../base/ids.ts'
 import { reachedByVoters } from '../../raft/quorum.ts'
 import type { RaftState } from '../../raft/state.ts'
+import type { Stalls } from '../host/stalls.ts'
 
-/** A running node takes its turns more often than this. A longer gap is a stall, which says nothing about the network. */
-const turnGapMaxMs = 300
+/** A stall of this length says nothing about the network, so it does not count as silence. */
+const stallMs = 300
 /** Followers can replace a leader after the minimum election timeout, so a shorter silence counts for a leader. */
 const leaderSilenceShare = 0.6
 
 export class Cutoffs {
   /** Increases when a cutoff is detected, and again when the node finds a leader after it. */
   count = 0
-  #turnAt = -Infinity
+  readonly #stalls: Stalls
+  #turnAt: number | null = null
   #contactAt = -Infinity
   #silentMs = 0
   #wasLeader = false
   /** The term of the last known leader, or null during a cutoff. */
   #leaderTerm: Term | null = null
 
+  constructor(stalls: Stalls) {
+    this.#stalls = stalls
+  }
+
   /** Call in each turn, after the Raft core has handled its input and before any command is sent. */
   turn(raft: RaftState, now: number): void {
     const { role, options } = raft
-    if (now - this.#turnAt <= turnGapMaxMs) this.#silentMs += now - this.#turnAt
+    if (this.#turnAt !== null && this.#stalls.resumedAt(stallMs) <= this.#turnAt) this.#silentMs += now - this.#turnAt
     this.#turnAt = now
 
     const limitMs = this.#wasLeader ? options.electionTimeoutMinMs * leaderSilenceShare : options.electionTimeoutMaxMs

@@ -4,6 +4,7 @@ import type { Index } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { Host } from '../host/host.ts'
 import { Pacer } from '../host/pacer.ts'
+import type { Stalls } from '../host/stalls.ts'
 import { Cutoffs } from './cutoffs.ts'
 import { KeyWrites } from './key-writes.ts'
 import { LogBarrier } from './log-barrier.ts'
@@ -13,13 +14,14 @@ const rerunPace = { share: 1, sliceMs: 2, stepsMax: 1000 }
 
 export interface RedisSupportDeps extends Omit<LogBarrierDeps, 'now'> {
   readonly host: Host
+  readonly stalls: Stalls
   readonly table: LockState
   /** The index of the checkpoint that the table was loaded from. */
   readonly loadedAt: Index
 }
 
 export class RedisSupport {
-  readonly cutoffs = new Cutoffs()
+  readonly cutoffs: Cutoffs
   readonly keyWrites: KeyWrites
   readonly logBarrier: LogBarrier
   /** Paces the key transactions that must run again. */
@@ -28,7 +30,8 @@ export class RedisSupport {
   readonly renewalReruns: Pacer
 
   constructor(deps: RedisSupportDeps) {
-    const { host, table, loadedAt } = deps
+    const { host, stalls, table, loadedAt } = deps
+    this.cutoffs = new Cutoffs(stalls)
     this.keyWrites = new KeyWrites(table, loadedAt)
     this.logBarrier = new LogBarrier({ ...deps, now: () => host.now() })
     this.reruns = new Pacer(host, rerunPace)

@@ -104,6 +104,7 @@ t.test(
       setup,
       bootstrapRecord,
       space,
+      stalls: node.stalls,
       configSources: node.configSources,
       isLeaving: false,
       peers,

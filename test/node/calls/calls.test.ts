@@ -56,6 +56,7 @@ class Harness {
   isClientConnected = true
   readonly calls = new Calls({
     renewalResponses: new Pacer(new ManualHost(), responsePace),
+    stalls: { resumedAt: () => -Infinity },
     isCongested: () => false,
     storedRequestId: ({ requestId }) => requestId,
     responses: new Pacer(new ManualHost(), responsePace),

@@ -39,6 +39,7 @@ function grantAtOnce(count: number) {
   const responses = new Pacer(host, responsePace)
   const calls = new Calls({
     renewalResponses: new Pacer(new ManualHost(), responsePace),
+    stalls: { resumedAt: () => -Infinity },
     isCongested: () => false,
     storedRequestId: ({ requestId }) => requestId,
     responses,
@@ -106,6 +107,7 @@ t.test('calls that found no leader are dequeued at once, and rejected over sever
   const submitterOf = () => ({ submit: () => submitted })
   const calls = new Calls({
     renewalResponses: new Pacer(new ManualHost(), responsePace),
+    stalls: { resumedAt: () => -Infinity },
     isCongested: () => false,
     storedRequestId: ({ requestId }) => requestId,
     responses,

@@ -38,6 +38,10 @@ class NodeSlot implements ServedNode {
     return this.#node.space
   }
 
+  get stalls(): ServedNode['stalls'] {
+    return this.#node.stalls
+  }
+
   get peerVersions(): ServedNode['peerVersions'] {
     return this.#node.peerVersions
   }

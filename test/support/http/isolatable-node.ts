@@ -13,7 +13,7 @@ const voters = ['n1', 'n2', 'n3', 'n4'].map((id) => asNodeId(id))
 const reachablePeers = { leader: ['n2', 'n3'], quorum: ['n2'] }
 
 /** Returns an object that has the given properties, and reads all others from `target`. */
-function override<Target extends object>(target: Target, properties: () => Partial<Target>): Target {
+export function override<Target extends object>(target: Target, properties: () => Partial<Target>): Target {
   return new Proxy(target, {
     get: (_, name) => {
       const own = properties()

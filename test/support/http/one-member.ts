@@ -200,6 +200,7 @@ export async function serveReplica(
       bootstrapRecord,
       peers,
       space,
+      stalls: node.stalls,
       peerVersions,
       members: node.members,
       configSources: node.configSources,
