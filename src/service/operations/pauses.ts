@@ -46,8 +46,9 @@ export const pause = operation({
 
 /** Below version 11, a member would report the pause of this lock as that of a prefix, and could not resume it. */
 function checkScopeVersion(scope: NameScope, { backend: { node }, isPastBarrier }: Call): NeedsBarrier | null {
-  if (!needsExactForm(scope) || clusterVersion(node) >= since.exactPauses) return null
-  if (!isPastBarrier) return requestBarrier(node)
+  if (!needsExactForm(scope)) return null
+  if (isVersionUncertain(node, since.exactPauses, isPastBarrier)) return requestBarrier(node)
+  if (clusterVersion(node) >= since.exactPauses) return null
   const versions = `exact needs cluster version ${since.exactPauses}, and this cluster has ${clusterVersion(node)}`
   throw new InvalidRequest('exact', `${versions}: upgrade every node, then finalize the upgrade`)
 }
