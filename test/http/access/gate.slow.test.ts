@@ -176,6 +176,16 @@ t.test('a quota error names the limit and the identity, and the caller can read 
   t.has((await using(null).get('/v1/access')).body, { mode: 'require', identity: null })
 })
 
+t.test("a limit of the whole cluster is not audited as a denial, unlike an identity's own", async (t) => {
+  const identities = { ann: { hold: ['a/'] }, bob: { hold: ['b/'], limit: 0 } }
+  const { as, acts } = await startGuarded(t, identities, { limits: { perSessionMax: 1 } })
+  const session = await as('ann').openSession()
+  tokenOf(await as('ann').lock('acquire', 'a/x', { session }))
+  isProblem(t, await as('ann').lock('acquire', 'a/y', { session }), 'quota_exceeded', { limit: 'perSession' })
+  isProblem(t, await as('bob').lock('acquire', 'b/x'), 'quota_exceeded', { limit: 'identity' })
+  t.match(acts, [{ identity: 'bob', outcome: 'quota_exceeded', detail: 'its limit is 0' }])
+})
+
 t.test(
   'thousands of invalid keys flood neither the Raft log nor the audit log, and do not block other callers',
   async (t) => {

@@ -38,6 +38,7 @@ t.test('a lock can have a maximum hold time and a lock delay, both validated', a
   t.ok(Number(held.body['validForMs']) < 5_000)
   await breakLock('short')
   t.match((await get(app, '/v1/locks/short')).body, { holders: [{ mode: 'resting' }] })
+  t.equal((await acquire(app, 'exact', { maxHoldMs: 5_000, minHoldMs: 5_000 })).status, 200)
   const wrong = { maxHoldMs: 5_000, minHoldMs: 6_000 }
   isProblem(t, await acquire(app, 'other', wrong), 'invalid_request', { field: 'maxHoldMs' })
   isProblem(t, await acquire(app, 'other', { lockDelayMs: 3_600_001 }), 'invalid_request', { field: 'lockDelayMs' })

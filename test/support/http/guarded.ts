@@ -5,6 +5,8 @@ import { Access } from '../../../src/access/access.ts'
 import type { AccessMode } from '../../../src/access/flags.ts'
 import { createKey } from '../../../src/access/access-keys.ts'
 import type { ServerOptions } from '../../../src/http/server.ts'
+import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
+import type { Limits } from '../../../src/lockfsm/state/state.ts'
 import { oldestServedVersion } from '../../../src/lockfsm/state/version.ts'
 import type { AuditEvent } from '../../../src/service/auth/audit.ts'
 import { ask, eventually, lockPath } from './calling.ts'
@@ -14,12 +16,13 @@ import { createNode, serve } from './one-member.ts'
 interface Options extends Pick<AccessFile, 'issuers'>, Pick<ServerOptions, 'tls'> {
   readonly mode?: AccessMode
   readonly now?: () => number
+  readonly limits?: Partial<Limits>
 }
 
 export async function startGuarded<Name extends string>(
   t: Test,
   given: Readonly<Record<Name, IdentityEntry>>,
-  { mode = 'require', issuers = {}, now = Date.now, tls }: Options = {},
+  { mode = 'require', issuers = {}, now = Date.now, tls, limits }: Options = {},
 ) {
   const keys = {} as Record<Name, string>
   const identities = {} as Record<Name, IdentityEntry>
@@ -30,7 +33,7 @@ export async function startGuarded<Name extends string>(
   }
   const access = new Access(mode, { identities, issuers }, { directory: '.', now, report: () => {} })
   const acts: AuditEvent[] = []
-  const node = createNode()
+  const node = createNode({ ...defaultLimits, ...limits })
   const app = await serve(node, undefined, null, { access, tls, audit: (line) => void acts.push(JSON.parse(line)) })
   node.start()
   t.teardown(async () => {
