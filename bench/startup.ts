@@ -1,8 +1,8 @@
 // Measures what a new process spends on its start. The cluster has three local nodes. In each round the programs take turns.
 //
 // `startup` times `holdfast run x -- true` beside `etcdctl lock x true`, and a Node.js program from importing
-// `holdfast/client` to its first grant. The lock is free. A round counts the median time of its runs, and their mean CPU
-// time. That omits the watchdog of `holdfast run`, a second Node.js process which exits after it.
+// `holdfast/client` to its first grant. The lock is free. A round counts the median time of its runs, and the CPU time
+// of one more. That omits child processes, such as the watchdog of `holdfast run`, which is a second Node.js process.
 //
 // `schedules` registers 1,000 daily schedules in one loop, and watches the event loop while they start.
 import { spawn } from 'node:child_process'
@@ -16,7 +16,7 @@ import { BenchCluster } from './cluster.ts'
 import { etcd, EtcdCluster } from './peers/etcd.ts'
 import { installMissing } from './peers/packages.ts'
 import { Servers } from './peers/servers.ts'
-import type { Collector, Figures } from './report.ts'
+import type { Collector, Figures, Result } from './report.ts'
 import type { Settings } from './settings.ts'
 import { median } from './statistics.ts'
 
@@ -27,11 +27,12 @@ interface Program {
   readonly timesItself?: true
 }
 
-interface Run {
-  readonly output: string
-  readonly wallMs: number
-  /** In steps of 10 ms, so only a mean is precise. */
-  readonly cpuMs: number
+interface Comparison {
+  readonly env: NodeJS.ProcessEnv
+  /** The file with `cpuProbe`. */
+  readonly probe: string
+  readonly settings: Settings
+  readonly collector: Collector
 }
 
 const etcdctl = { ...etcd, name: 'etcdctl', needs: { package: 'etcd-client', file: '/usr/bin/etcdctl' } }
@@ -40,6 +41,12 @@ const emptyProgram: Program = { load: '`node -e 0`, Node.js', command: [process.
 const pauseSeconds = 0.02
 /** `holdfast run` looks for the leftovers of its command among all processes. */
 const idleProcessCount = 1000
+
+const cpuProbe = `process.on('exit', () => {
+  const { user, system } = process.cpuUsage()
+  require('node:fs').writeSync(1, String((user + system) / 1000))
+})
+`
 
 const application = `const began = performance.now()
 const { LockClient } = await import('holdfast/client')
@@ -95,7 +102,9 @@ export async function measureStartup(settings: Settings, collector: Collector): 
     command: [process.execPath, install(application, { build, project: join(scratch.directory, String(at)) })],
     timesItself: true,
   }))
-  const comparison = { env, settings, collector }
+  const probe = join(scratch.directory, 'cpu-probe.cjs')
+  writeFileSync(probe, cpuProbe)
+  const comparison = { env, probe, settings, collector }
   await compare([...commands, ...(hasEtcd ? [etcdLock] : []), emptyProgram], comparison)
   await compare(applications, comparison)
   await using _ = await startIdleProcesses()
@@ -132,29 +141,34 @@ function environmentFor({ nodes }: BenchCluster): NodeJS.ProcessEnv {
   return { PATH: process.env['PATH'], HOLDFAST_ENDPOINTS: endpoints.join() }
 }
 
-async function compare(
-  programs: readonly Program[],
-  { env, settings, collector }: { env: NodeJS.ProcessEnv; settings: Settings; collector: Collector },
-): Promise<void> {
+async function compare(programs: readonly Program[], comparison: Comparison): Promise<void> {
+  const { env, settings, collector } = comparison
   const { builds, rounds, trials, isWanted } = settings
   const wanted = programs.filter(({ load }) => isWanted(load))
   // The first run fills the file system's cache and writes the code cache, and is not counted.
   for (const program of wanted) await run(program, env)
   for (let round = 0; round < rounds; round++) {
-    const samples = wanted.map((program) => ({ program, runs: new Array<Run>() }))
+    const samples = wanted.map((program) => ({ program, timesMs: new Array<number>() }))
     for (let trial = 0; trial < trials; trial++)
-      for (const { program, runs } of (round + trial) % 2 === 0 ? samples : samples.toReversed())
-        runs.push(await run(program, env))
-    const results = samples.map(({ program, runs }) => ({ load: program.load, figures: figuresOf(program, runs) }))
+      for (const { program, timesMs } of (round + trial) % 2 === 0 ? samples : samples.toReversed()) {
+        const { output, wallMs } = await run(program, env)
+        timesMs.push(program.timesItself ? Number(output) : wallMs)
+      }
+    const results: Result[] = []
+    for (const { program, timesMs } of samples)
+      results.push({
+        load: program.load,
+        figures: { time: [median(timesMs), 'ms'], ...(await cpuOf(program, comparison)) },
+      })
     collector.addRound(results, { figure: 'time', baseline: builds[1]?.name ?? 'Node.js' })
   }
 }
 
-function figuresOf({ timesItself }: Program, runs: readonly Run[]): Figures {
-  return {
-    time: [median(runs.map(({ output, wallMs }) => (timesItself ? Number(output) : wallMs))), 'ms'],
-    CPU: [runs.reduce((sum, { cpuMs }) => sum + cpuMs, 0) / runs.length, 'ms'],
-  }
+/** Runs a Node.js program once more, because the probe would affect its time. */
+async function cpuOf({ load, command: [file, ...args] }: Program, { env, probe }: Comparison): Promise<Figures> {
+  if (file !== process.execPath) return {}
+  const { output } = await run({ load, command: [file, '--require', probe, ...args] }, env)
+  return { CPU: [Number(output.split('\n').at(-1)), 'ms'] }
 }
 
 /** Runs the file that a package manager would install as `holdfast`. */
@@ -188,8 +202,7 @@ async function startIdleProcesses(): Promise<AsyncDisposable> {
   }
 }
 
-async function run({ load, command }: Program, env: NodeJS.ProcessEnv): Promise<Run> {
-  const cpuBeforeMs = cpuMsOfExitedChildren()
+async function run({ load, command }: Program, env: NodeJS.ProcessEnv): Promise<{ output: string; wallMs: number }> {
   const began = performance.now()
   const child = spawn(command[0], command.slice(1), { env, stdio: ['ignore', 'pipe', 'inherit'] })
   const output = text(child.stdout)
@@ -197,14 +210,5 @@ async function run({ load, command }: Program, env: NodeJS.ProcessEnv): Promise<
   const wallMs = performance.now() - began
   if (exitCode !== 0) throw new Error(`${load} failed with exit code ${String(exitCode)}`)
   await seconds(pauseSeconds)
-  return { output: await output, wallMs, cpuMs: cpuMsOfExitedChildren() - cpuBeforeMs }
-}
-
-function cpuMsOfExitedChildren(): number {
-  const [user, system] = readFileSync('/proc/self/stat', 'utf8')
-    .replace(/^.*\) /, '')
-    .split(' ')
-    .slice(13)
-  const msPerTick = 10
-  return (Number(user) + Number(system)) * msPerTick
+  return { output: await output, wallMs }
 }
