@@ -5,7 +5,7 @@ import { memberLockOf } from '../../base/partition-groups.ts'
 import type { MemberRecord } from '../../base/partition-groups.ts'
 import { describeDissent } from '../../scheduling/partitions/group.ts'
 import type { Group } from '../../scheduling/partitions/group.ts'
-import { newMember, recordOf, stepMember } from '../../scheduling/partitions/member.ts'
+import { gatheringMaxMs, isGathering, newMember, recordOf, stepMember } from '../../scheduling/partitions/member.ts'
 import type { WorkerFacts } from '../../scheduling/partitions/member.ts'
 import { callRoll } from '../../scheduling/partitions/roll-call.ts'
 import type { ClientContext } from '../locks/context.ts'
@@ -25,8 +25,6 @@ import type { Workload } from './workload.ts'
 /** How long events may stay away when they are due, before that is reported. It outlasts a change of node. */
 const eventDelayMaxMs = 20_000
 const publishBackoff = { firstMs: 100, maxMs: 5000 }
-/** How long a new member of an idle group waits for the workers that are joining with it. */
-const gatheringMaxMs = 2000
 
 export interface MembershipDeps {
   readonly context: ClientContext
@@ -245,12 +243,4 @@ export class Membership {
  */
 function stepIntervalMs({ names }: Group): number {
   return Math.min(200, 5 * Math.floor(names.length / 100))
-}
-
-/**
- * Whether workers are joining a group in which nothing runs. The first of them would otherwise start all partitions, and
- * hand most of them over a moment later. In a running group, a member that waited would leave its share idle.
- */
-function isGathering({ members, holders }: GroupState): boolean {
-  return holders.size === 0 && members.some(({ status }) => status === 'joining')
 }

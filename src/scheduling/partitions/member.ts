@@ -85,6 +85,17 @@ export function stepMember(before: MemberState, facts: WorkerFacts, observation:
   return { member: { rollCall, guard, isAdmitted }, assigned, wakeAt: Math.min(...times.map((at) => at ?? Infinity)) }
 }
 
+/** How long a new member requests no partition while its group is gathering. */
+export const gatheringMaxMs = 2000
+
+/**
+ * Whether workers are joining a group in which nothing runs. The first of them would otherwise start all partitions, and
+ * hand most of them over a moment later. In a running group, a member that waited would leave its share idle.
+ */
+export function isGathering({ members, holders }: Snapshot): boolean {
+  return holders.size === 0 && members.some(({ status }) => status === 'joining')
+}
+
 function withMember({ members, holders, queues, closedRound }: Snapshot, self: Member): Snapshot {
   return {
     members: members.map((member) => (member.session === self.session ? self : member)),

@@ -12,7 +12,7 @@ import { claimsOf } from '../../lockfsm/views/workers.ts'
 import type { Claim } from '../../lockfsm/views/workers.ts'
 import { describeDissent } from '../../scheduling/partitions/group.ts'
 import { healthOf, restartDelayMs, retryPolicyOf } from '../../scheduling/partitions/health.ts'
-import { newMember, stepMember } from '../../scheduling/partitions/member.ts'
+import { gatheringMaxMs, isGathering, newMember, stepMember } from '../../scheduling/partitions/member.ts'
 import type { WorkerFacts } from '../../scheduling/partitions/member.ts'
 import { callRoll } from '../../scheduling/partitions/roll-call.ts'
 import type { GroupReading } from './group-cache.ts'
@@ -93,7 +93,8 @@ export function planHeartbeat(table: LockState, reading: GroupReading, report: R
   const isChanging = isAwaiting || memberChange !== null || releases.length > 0 || member.rollCall.openRound !== null
   const dissent = describeDissent(group, state, session)
   const warnings = dissent === null ? [] : [dissent]
-  return { memberChange, releases, acquires: acquiresOf(missing, claims), stops, isChanging, warnings }
+  const acquires = membership.ageMs < gatheringMaxMs && isGathering(state) ? [] : acquiresOf(missing, claims)
+  return { memberChange, releases, acquires, stops, isChanging, warnings }
 }
 
 export function partitionClaims(claims: ReadonlyMap<string, Claim>, prefix: string): ReadonlyMap<string, Claim> {

@@ -44,6 +44,28 @@ t.test('workers of both kinds balance with the fewest moves, before the upgrade 
   t.same([group.violations, a.reports, d.reports], [[], [], []])
 })
 
+t.test('workers that start together start each partition once', async (t) => {
+  const group = await start(t)
+  const workers: Worker[] = []
+  for (const owner of ['a', 'b', 'c', 'd']) {
+    workers.push(group.join(owner, { count: 12 }))
+    await group.pass(200)
+  }
+  await group.untilBalanced(workers, 12)
+  t.equal(startsIn(group.log).length, 12)
+})
+
+t.test('a worker that crashes while it joins delays an idle group by at most two seconds', async (t) => {
+  const group = await start(t)
+  const healthy = group.join('a', { count: 4 })
+  await group.pass(300)
+  const crashing = group.join('b', { count: 4 })
+  await group.pass(100)
+  crashing.crash()
+  await group.pass(2000)
+  t.equal(healthy.partitions.length, 4)
+})
+
 t.test('L5 a slow heartbeat does not postpone the next one', async (t) => {
   const group = await start(t, { nodes: 3 })
   const worker = group.join('a', { count: 1 })
