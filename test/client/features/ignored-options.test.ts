@@ -49,6 +49,7 @@ for (const [kind, options] of Object.entries(mistakes))
     const message = /run today of job .* was released without (an|a valid) outcome.* Pass outcome 'done'/
     await t.rejects(lock.release(options as object), invalid(message))
     t.same(await holdersOf(kind), [])
+    t.match(await client.runs(kind), [{ state: 'given_up' }])
   })
 
 t.test('a release in `finally` does nothing after the outcome has been reported', async (t) => {
