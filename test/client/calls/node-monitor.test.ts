@@ -54,6 +54,20 @@ t.test('a call does not fail over if all nodes are equally slow', async (t) => {
   t.same([world.nowMs, world.pendingTimers], [3000, 0])
 })
 
+t.test('a call stays with a node that responds to its probe just after another node', async (t) => {
+  const world = new VirtualEnvironment((request) => {
+    if (request.path !== '/readyz') return { ...granted(request), afterMs: 900 }
+    return { ...ready, afterMs: request.endpoint === a ? 280 : 1 }
+  })
+  world.randomValues = [0]
+  const operations = new Operations({ environment: world, options: resolveOptions({ endpoints, onTrouble }) })
+  await world.run(operations.acquire({ lock: 'x', waitMs: 0 }))
+  t.match(
+    world.sent.filter(({ method }) => method === 'POST'),
+    [{ endpoint: a }],
+  )
+})
+
 t.test('every wait has a short form for plain HTTP, which is the same request', async (t) => {
   for (const wait of [{ waitMs: 30_000 }, { waitMs: Infinity, session: 's-1' }]) {
     const world = new VirtualEnvironment((request) => granted(request))

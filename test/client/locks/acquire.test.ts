@@ -4,7 +4,9 @@ import { HoldfastError } from '../../../src/client/shared/errors.ts'
 import { Scope } from '../../../src/client/locks/scope.ts'
 import { tryWithBackoff } from '../../../src/client/locks/acquire.ts'
 import { ManualLeaseManager } from '../../support/client/client-world.ts'
+import { collectGarbage } from '../../support/collect-garbage.ts'
 import { granted, problem, VirtualEnvironment } from '../../support/client/virtual-environment.ts'
+import type { ScriptedResult } from '../../support/client/virtual-environment.ts'
 
 t.test('the backoff between attempts stays within minMs and maxMs', async (t) => {
   const pausesOf = async (retry: { attempts: number; minMs?: number; maxMs?: number }) => {
@@ -84,4 +86,45 @@ t.test('the holder of a permit has no fence, whether it has acquired or adopted 
   const client = new LockClient({ endpoints: ['http://node:1'] }, environment)
   t.equal((await environment.run(client.acquire('x', { limit: 2 }))).fence, null)
   t.equal((await environment.run(client.adopt('x', 5))).fence, null)
+})
+
+/** A client whose acquires are granted, and whose other calls get `response`. */
+function startGranting(response: ScriptedResult) {
+  const environment = new VirtualEnvironment((request) =>
+    request.path.endsWith('/acquire') ? granted(request) : response,
+  )
+  const leases = new ManualLeaseManager()
+  environment.createLeaseManager = () => leases
+  const client = new LockClient({ endpoints: ['http://node:1'], onTrouble: () => {} }, environment)
+  return { environment, leases, client }
+}
+
+t.test('a client does not keep a released lock in memory', async (t) => {
+  const { environment, leases, client } = startGranting({ status: 200, body: { lock: 'x', token: 1 } })
+  const holdBriefly = async (): Promise<WeakRef<object>> => {
+    const lock = await client.acquire('x')
+    await lock.release()
+    return new WeakRef(lock)
+  }
+  const released = await environment.run(holdBriefly())
+  leases.all.length = 0
+  environment.sent.length = 0
+  await environment.pass(0)
+  collectGarbage()
+  t.equal(released.deref(), undefined)
+  t.same(await environment.run(client.close()), { unconfirmed: [] })
+})
+
+t.test('the release of a lost lock is retried only during an outage, and for one TTL', async (t) => {
+  const releaseTimes = async (response: ScriptedResult): Promise<readonly number[]> => {
+    const { environment, leases, client } = startGranting(response)
+    const lock = await environment.run(client.acquire('x', { ttlMs: 10_000 }))
+    leases.last.lose()
+    await t.rejects(lock.release(), { code: 'lock_lost' })
+    await environment.pass(30_000)
+    return environment.sent.filter(({ path }) => path.endsWith('/release')).map(({ atMs }) => atMs)
+  }
+  t.equal((await releaseTimes(problem(409, 'token_stale'))).length, 1)
+  const lastMs = Math.max(...(await releaseTimes({ fails: 'refused' })))
+  t.ok(lastMs > 9000 && lastMs < 12_000, `the last attempt is at ${lastMs} ms`)
 })
