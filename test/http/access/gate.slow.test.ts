@@ -134,6 +134,15 @@ t.test('an anonymous caller can only renew and end locks and sessions that have 
   isProblem(t, await stranger.lock('release', 'team/x', { token: owned }), 'unauthenticated')
 })
 
+t.test('an anonymous caller can cancel a request that has no owner', async (t) => {
+  const { using, node } = await startGuarded(t, team)
+  const before = await serve(node)
+  t.teardown(() => before.close())
+  tokenOf(await acquire(before, 'old', { requestId, ttlMs: 600_000 }))
+  const { body } = await using(null).call('DELETE', `/v1/locks/old/requests/${requestId}`)
+  t.has(body, { state: 'released' })
+})
+
 t.test('in report mode all callers are served, denials are audited, and locks already get owners', async (t) => {
   const { as, using, acts } = await startGuarded(t, { ...team, bob: { ...team.bob, limit: 0 } }, { mode: 'report' })
   tokenOf(await using(null).lock('acquire', 'a'))

@@ -76,6 +76,16 @@ t.test('a backup is audited from its start, and aborted when its key is revoked'
   t.match(acts.at(-1), { act: 'backup', outcome: 'unauthenticated' })
 })
 
+t.test('the end of a complete backup is audited', async (t) => {
+  const { app, keys, acts } = await startGuarded(t, team)
+  await app.inject({ url: '/v1/backup', headers: { authorization: `Bearer ${keys.root}` } })
+  await eventually(() => acts.length > 1 || null)
+  t.same(
+    acts.map(({ act, outcome }) => `${act} ${outcome}`),
+    ['backup started', 'backup ok'],
+  )
+})
+
 t.test('a node without an access file ends its waits and streams once the cluster enforces permissions', async (t) => {
   await using member = await startOneMember()
   const { node } = member
