@@ -128,3 +128,21 @@ t.test('the release of a lost lock is retried only during an outage, and for one
   const lastMs = Math.max(...(await releaseTimes({ fails: 'refused' })))
   t.ok(lastMs > 9000 && lastMs < 12_000, `the last attempt is at ${lastMs} ms`)
 })
+
+t.test('a multi-lock that arrives late is returned only after each of its locks has been renewed', async (t) => {
+  const locks = [
+    { lock: 'x', token: 1 },
+    { lock: 'y', token: 2 },
+  ]
+  const environment = new VirtualEnvironment(({ path, fields: { requestId, token } }) => {
+    if (path.endsWith('/renew')) return { status: 200, body: { ...locks[Number(token) - 1], validForMs: 29_900 } }
+    return { status: 200, body: { locks, requestId, sequence: 7, ttlMs: 30_000, validForMs: 0 } }
+  })
+  environment.createLeaseManager = () => new ManualLeaseManager()
+  const client = new LockClient({ endpoints: ['http://node:1'] }, environment)
+  await environment.run(client.acquireAll(['x', 'y']))
+  t.same(
+    environment.sent.map(({ path }) => path),
+    ['/v1/locks/acquire', '/v1/locks/x/renew', '/v1/locks/y/renew'],
+  )
+})
