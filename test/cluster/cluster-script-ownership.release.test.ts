@@ -1,6 +1,16 @@
 // Tests that `cluster.sh` acts on all nodes of its data directory, and on no other process.
 import { spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -209,4 +219,15 @@ t.test('if a node was started by hand, status shows it, and down and wipe fail',
   t.match(await run('up'), { code: 1, err: /n1 is already running/ })
   t.ok(isAlive(node.pid ?? -1))
   t.ok(existsSync(join(folder, 'n1/log')))
+})
+
+t.test('if the user may not open the data of a stopped node, status shows it, but wipe fails', { skip }, async (t) => {
+  const { elsewhere, environment, folder, run } = await startCluster(t, 1)
+  await run('down')
+  chmodSync(join(folder, 'n1/log/LOCK'), 0o444)
+  // In a user namespace of its own, even root must respect the file's mode.
+  const runUnprivileged = (verb: string) =>
+    spawnSync('unshare', ['--user', 'bash', script, verb], { cwd: elsewhere, env: environment, encoding: 'utf8' })
+  t.match(runUnprivileged('status'), { status: 0, stdout: /down/ })
+  t.match(runUnprivileged('wipe'), { status: 1, stderr: /nothing was deleted/ })
 })

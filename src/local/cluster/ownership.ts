@@ -37,8 +37,18 @@ export async function isRunning(layout: Layout, node: number): Promise<boolean> 
 }
 
 export async function runningNodes(layout: Layout): Promise<readonly number[]> {
-  const areRunning = await Promise.all(layout.nodes.map((node) => isRunning(layout, node)))
+  const areRunning = await Promise.all(layout.nodes.map((node) => seemsToRun(layout, node)))
   return layout.nodes.filter((_, index) => areRunning[index])
+}
+
+/** A user who may not test the lock of another user's node can still inspect the cluster, but never delete it. */
+async function seemsToRun(layout: Layout, node: number): Promise<boolean> {
+  try {
+    return await isRunning(layout, node)
+  } catch (error) {
+    if (!isSystemError(error, 'EACCES')) throw error
+    return findDatabaseOwner(join(filesOf(layout, node).data, 'log')) !== null
+  }
 }
 
 /** The members, and any node that an interrupted `add` has left behind. */
