@@ -20,7 +20,11 @@ export async function startAttached(layout: Layout): Promise<readonly AttachedNo
 }
 
 export async function stopAttached(nodes: readonly AttachedNode[], signal: NodeJS.Signals): Promise<void> {
-  for (const { child } of nodes) child.kill(signal)
+  for (const { child } of nodes) {
+    child.kill(signal)
+    // The user may have paused the node with SIGSTOP, to see how the cluster copes.
+    child.kill('SIGCONT')
+  }
   await Promise.all(nodes.map(({ exited }) => exited))
 }
 

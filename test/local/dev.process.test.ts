@@ -32,11 +32,12 @@ t.test('with --faults, only the majority of a split grants locks, and SIGKILL le
   await deathOf(pids)
 })
 
-t.test('the next start keeps the locks but not the faults, and Control-C stops the nodes', async (t) => {
+t.test('the next start keeps the locks but not the faults, and Control-C stops even a paused node', async (t) => {
   const { parent, pids } = await startCluster(t)
   t.match(await callCluster(lockUrl(url(1), 'before', 'acquire'), { body: {} }), { status: 423 })
   t.match(await dev(t, 'split', '1'), { code: 112, err: /started without --faults/ })
   t.match(await dev(t, '--nodes', '3'), { code: 112, err: /already running/ })
+  process.kill(Number(pids[0]), 'SIGSTOP')
   parent.signal('SIGINT')
   t.match(await parent.ended, { code: 0, err: /^$/ })
   t.same(pids.filter(isAlive), [])
