@@ -5,6 +5,7 @@ import { writeErr, writeOut } from '../cli/output/output.ts'
 import { printable } from '../cli/output/table.ts'
 import { startAttached, stopAttached } from './attached-cluster.ts'
 import type { AttachedNode } from './attached-cluster.ts'
+import { lockDirectory } from './cluster/directory-lock.ts'
 import {
   defaultBases,
   describeAddresses,
@@ -36,9 +37,7 @@ export interface DevClusterOptions {
 
 /** Runs the cluster until SIGINT or SIGTERM. */
 export async function runCluster(options: DevClusterOptions): Promise<void> {
-  const layout = await planLayout(options)
-  useCredentials(layout)
-  const nodes = await startAttached(layout)
+  const { layout, nodes } = await startCluster(options)
   const stopRequested = Promise.race(['SIGINT', 'SIGTERM'].map((signal) => once(process, signal)))
   writeOut(welcome(layout, options))
   for (const node of nodes) void node.exited.then(() => reportExit(layout, node))
@@ -63,6 +62,13 @@ export async function healCluster(data: string): Promise<void> {
 export async function showCluster(data: string): Promise<void> {
   const { printStatus } = await import('./cluster/admin.ts')
   await printStatus(await findRunningCluster(data))
+}
+
+async function startCluster(options: DevClusterOptions): Promise<{ layout: Layout; nodes: readonly AttachedNode[] }> {
+  await using _lock = await lockDirectory(readLayout(options.data).directory, 'configure')
+  const layout = await planLayout(options)
+  useCredentials(layout)
+  return { layout, nodes: await startAttached(layout) }
 }
 
 async function findRunningCluster(data: string): Promise<Layout> {

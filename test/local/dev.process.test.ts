@@ -1,12 +1,13 @@
 // Tests `holdfast dev --nodes` and its subcommands.
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
+import { lockFile } from '../../src/local/machine/file-lock.ts'
 import { occupy } from '../cluster/cluster-script.ts'
 import { deathOf, holdfast, isAlive, start } from '../support/processes/command-line.ts'
 import { callCluster, lockUrl } from '../support/processes/http-client.ts'
-import { freePortRange } from '../support/processes/process-cluster.ts'
+import { freePortRange, until } from '../support/processes/process-cluster.ts'
 import { splitOffLeader } from '../support/processes/split-leader.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
@@ -41,6 +42,17 @@ t.test('the next start keeps the locks but not the faults, and Control-C stops e
   parent.signal('SIGINT')
   t.match(await parent.ended, { code: 0, err: /^$/ })
   t.same(pids.filter(isAlive), [])
+})
+
+t.test('a second start in the same directory waits for the first', async (t) => {
+  const directory = temporaryDirectory(t)
+  const words = ['dev', '--nodes', '3', '--port', String(base + 1), '--data', directory]
+  // These locks keep the first command from starting its nodes.
+  const locks = await Promise.all([1, 2, 3].map((node) => lockFile(join(directory, `n${node}.lock`))))
+  t.teardown(() => Promise.all(locks.map((lock) => lock.close())))
+  start(t, words)
+  await until('the first has saved its ports', async () => existsSync(join(directory, 'cluster')))
+  await t.resolves(start(t, words).waitForError('waiting for another command'))
 })
 
 t.test('a cluster that cannot start or is not running is reported', async (t) => {

@@ -9,44 +9,43 @@ import { assert } from '../../base/assert.ts'
 import { isSystemError } from '../../cli/output/output.ts'
 
 interface LockMode {
-  readonly openFlags: number
-  readonly macOsFlags: number
-  readonly flockFlags: readonly string[]
+  readonly isShared: boolean
+  readonly waits: boolean
 }
 
 const O_SHLOCK = 0x10
 const O_EXLOCK = 0x20
-const { O_APPEND, O_CREAT, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants
-const append = O_WRONLY | O_APPEND | O_CREAT
+const { O_APPEND, O_CREAT, O_NONBLOCK, O_RDONLY, O_RDWR } = constants
+// NFS grants a shared lock only on a file that is open for reading.
+const append = O_RDWR | O_APPEND | O_CREAT
 
 /** Opens a file for appending, and waits for its lock. */
-export async function lockFile(path: string): Promise<FileHandle> {
-  const file = await openLocked(path, { openFlags: append, macOsFlags: O_EXLOCK, flockFlags: [] })
+export async function lockFile(path: string, { isShared = false } = {}): Promise<FileHandle> {
+  const file = await openLocked(path, append, { isShared, waits: true })
   assert(file !== null, () => `flock failed for ${path}`)
   return file
 }
 
 /** Like `lockFile`, but returns null if the lock is taken. */
-export function tryLockFile(path: string): Promise<FileHandle | null> {
-  return openLocked(path, { openFlags: append, macOsFlags: O_EXLOCK | O_NONBLOCK, flockFlags: ['-n'] })
+export function tryLockFile(path: string, { isShared = false } = {}): Promise<FileHandle | null> {
+  return openLocked(path, append, { isShared, waits: false })
 }
 
 /** The check takes a shared lock for a moment, which other checks do not notice. */
 export async function isFileLocked(path: string): Promise<boolean> {
   if (!existsSync(path)) return false
-  const mode = { openFlags: O_RDONLY, macOsFlags: O_SHLOCK | O_NONBLOCK, flockFlags: ['-n', '-s'] }
-  await using file = await openLocked(path, mode)
+  await using file = await openLocked(path, O_RDONLY, { isShared: true, waits: false })
   return file === null
 }
 
-async function openLocked(path: string, mode: LockMode): Promise<FileHandle | null> {
+async function openLocked(path: string, flags: number, { isShared, waits }: LockMode): Promise<FileHandle | null> {
   if (process.platform === 'darwin')
-    return open(path, mode.openFlags | mode.macOsFlags).catch((error: unknown) => {
+    return open(path, flags | (isShared ? O_SHLOCK : O_EXLOCK) | (waits ? 0 : O_NONBLOCK)).catch((error: unknown) => {
       if (isSystemError(error, 'EAGAIN')) return null
       throw error
     })
-  const file = await open(path, mode.openFlags)
-  if (await runFlock(file, mode.flockFlags)) return file
+  const file = await open(path, flags)
+  if (await runFlock(file, [isShared ? '-s' : '-x', ...(waits ? [] : ['-n'])])) return file
   await file.close()
   return null
 }

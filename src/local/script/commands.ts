@@ -1,6 +1,7 @@
 // The commands of `cluster.sh`, which usage.txt describes. Those that call the cluster are loaded on demand, because
 // they need the client.
 import { Failure } from '../../cli/common/failures.ts'
+import type { Access } from '../cluster/directory-lock.ts'
 import { parseMember, parseNode } from '../cluster/layout.ts'
 import type { Layout } from '../cluster/layout.ts'
 import { describeSplit, heal, split } from '../cluster/split.ts'
@@ -53,6 +54,17 @@ export const commands: Readonly<Record<string, Command>> = {
   backup: async (layout, [file]) => (await import('./backups.ts')).backup(layout, file),
   restore: async (layout, [file, size], flags) =>
     (await import('./backups.ts')).restore(layout, file, { size, ...flags }),
+}
+
+/** The commands that need the lock of the cluster's directory. */
+export const accessOf: Readonly<Partial<Record<string, Access>>> = {
+  up: 'configure',
+  restore: 'configure',
+  start: 'start',
+  restart: 'start',
+  add: 'start',
+  replace: 'start',
+  wipe: 'delete',
 }
 
 /** Succeeds even if the cluster has no quorum. */

@@ -1,5 +1,5 @@
 // The commands of `cluster.sh` that start, stop and delete nodes.
-import { rmdirSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { Failure } from '../../cli/common/failures.ts'
 import { filesOf, layoutFiles } from '../cluster/layout.ts'
@@ -66,11 +66,6 @@ export async function wipe(layout: Layout): Promise<void> {
   for (const node of nodes) deleteNode(layout, node)
   deleteFiles([...layoutFiles, changeLockFile].map((name) => join(directory, name)))
   if (layout.isSecure) deleteFiles(Object.values(securityFilesOf(layout)))
-  try {
-    rmdirSync(directory)
-  } catch {
-    // The directory is missing, or has other files.
-  }
   say(`deleted all cluster data in ${directory}`)
 }
 

@@ -1,6 +1,5 @@
 // `cluster.sh up`: creates a cluster or completes an existing one, and starts its nodes. Nothing is saved before every
 // check has passed.
-import { accessSync, constants, mkdirSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import { Failure } from '../../cli/common/failures.ts'
 import { firstNodes, saveLayout } from '../cluster/layout.ts'
@@ -44,7 +43,6 @@ export async function up(saved: Layout, options: UpOptions): Promise<Layout> {
     await checkPortsAreFree(layout, layout.nodes, isNew ? adviceForNewCluster : adviceToMove(layout))
   }
 
-  makeWritableDirectory(layout)
   if (layout.isSecure && !saved.isSecure) await createCredentials(layout)
   useCredentials(layout)
   if (!isRunning) {
@@ -96,15 +94,4 @@ function chooseNodes({ directory, nodes }: Layout, size: string | undefined): re
 function needsDown(missing: string): Failure {
   const advice = 'Run ./cluster.sh down first, which keeps their data'
   return new Failure('refused', `the nodes are running without ${missing}. ${advice}`)
-}
-
-function makeWritableDirectory({ directory }: Layout): void {
-  try {
-    mkdirSync(directory, { recursive: true })
-    accessSync(directory, constants.W_OK)
-  } catch (cause) {
-    throw new Failure('bad_file', `cannot write to ${directory}. Set HOLDFAST_FOLDER to a writable directory`, {
-      cause,
-    })
-  }
 }
