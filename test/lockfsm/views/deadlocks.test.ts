@@ -211,6 +211,20 @@ t.test('a waiter shares a semaphore only with a holder of the same owner, identi
   t.equal(cycleCountWith(unnamed, { ...unnamed, session: 1 }), 1)
 })
 
+t.test('the search identifies the holders of a lock once, and not for each of its waiters', async (t) => {
+  const ownerReadsWith = (waiterCount: number): number => {
+    const { table, ask } = world()
+    for (let number = 0; number <= waiterCount; number++) ask(`host-${number}`, 'x', { session: table.open(minute) })
+    const holder = table.state.locks.get(lockNamed('x'))?.holder
+    table.at(deadlockLimits.waitedMinMs)
+    let reads = 0
+    Object.defineProperty(holder, 'owner', { get: () => `host-0 (read ${++reads})` })
+    findDeadlocks(table.state, () => true)
+    return reads
+  }
+  t.equal(ownerReadsWith(20), ownerReadsWith(1))
+})
+
 t.test('the search says when it has stopped at its limit', async (t) => {
   const { table, ask, search, cycles } = world()
   for (let pair = 0; pair <= deadlockLimits.cyclesMax; pair++)
