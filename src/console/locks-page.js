@@ -1,12 +1,12 @@
 // The locks page: lists locks that have holders or waiters, one page at a time, grouped into folders by default.
 import { html } from './preact.js'
-import { badge, Card, loaded, lockLink, Name, Title } from './components.js'
+import { badge, Card, loaded, lockLink, Name, Title, uncheckedCard } from './components.js'
 import { duration, number, pluralize } from './format.js'
 import { heldFor, heldMs, holderNames, holderText, modeNames } from './holders.js'
 import { emptyList, NamePager, pageParams, Search, Switch, useLocks } from './lists.js'
 import { PauseButton, pausedBadge, PauseNotice, usePauses, withheldBadge } from './pauses.js'
 import { linkWith } from './router.js'
-import { pausesOf } from './scopes.js'
+import { findPause, pausesOf } from './scopes.js'
 import { table } from './table.js'
 
 /** @import { Caller, Folder, LockSummary, Pause } from './responses.d.ts' */
@@ -23,7 +23,7 @@ export function LocksPage({ query, caller }) {
   const only = query.get('only')
   const view = only ? 'Contended' : query.get('view') === 'flat' ? 'All' : 'Folders'
   const live = useLocks({ prefix, cursor, only, folders: view === 'Folders' ? 'true' : null })
-  const folder = prefix?.endsWith('/') ? prefix : null
+  const folder = prefix?.endsWith('/') ? { name: prefix, isPrefix: true } : null
   const allPauses = usePauses()
   const pauses = pausesOf(prefix ?? '', allPauses.data ?? [])
   const isPage = Boolean(cursor ?? live.data?.cursor)
@@ -34,13 +34,14 @@ export function LocksPage({ query, caller }) {
     <${Title} text="Locks">
       <${Switch} options=${views} current=${view} />
       <${Search} prefix=${prefix} />
-      ${folder && allPauses.data && html`<${PauseButton} scope=${{ name: folder, isPrefix: true }} caller=${caller} isPaused=${pauses.length > 0} isRunning=${isInUse} />`}
+      ${folder && allPauses.data && html`<${PauseButton} scope=${folder} caller=${caller} isPaused=${pauses.length > 0} isRunning=${isInUse} offersPause=${!findPause(folder, pauses)} />`}
     <//>
     <${Breadcrumbs} prefix=${prefix ?? ''} />
     ${pauses.map((pause) => html`<${PauseNotice} key=${pause.scope} pause=${pause} caller=${caller} />`)}
     ${loaded(
       live,
       ({ locks, folders = [] }) => html`
+        ${allPauses.data === null ? uncheckedCard('Pauses', allPauses) : null}
         ${folders.length === 0 ? null : html`<${Folders} folders=${folders} pauses=${allPauses.data ?? []} />`}
         ${locks.length === 0 ? null : html`<${Card}>${lockTable(locks, { sort: sort || 'name', isPage })}<//>`}
         ${locks.length + folders.length === 0 ? html`<${Card}>${none}<//>` : null}

@@ -91,13 +91,15 @@ const durations = {
 
 /**
  * Pauses the scope, or stops its work if it is already paused. Hidden if the caller may not operate the whole scope.
- * @param {{ scope: Scope, caller: Caller, isPaused?: boolean, isRunning?: boolean }} props
+ * @param {{ scope: Scope, caller: Caller, isPaused?: boolean, isRunning?: boolean, offersPause?: boolean }} props
+ * `offersPause`: a scope inside a wider pause may need one of its own, which outlasts it
  */
-export function PauseButton({ scope, caller, isPaused = false, isRunning = false }) {
+export function PauseButton({ scope, caller, isPaused = false, isRunning = false, offersPause = !isPaused }) {
   if (!mayOperateScope(caller, scope)) return null
-  if (!isPaused)
-    return html`<${ActionButton} title="Stop new grants" dialog=${html`<${PauseDialog} scope=${scope} />`}>Pause<//>`
-  return isRunning && html`<${ActionButton} dialog=${html`<${StopDialog} scope=${scope} />`}>Stop running work<//>`
+  const dialog = html`<${PauseDialog} scope=${scope} />`
+  const pause = html`<${ActionButton} title="Stop new grants" dialog=${dialog}>Pause<//>`
+  const stop = html`<${ActionButton} dialog=${html`<${StopDialog} scope=${scope} />`}>Stop running work<//>`
+  return [offersPause && pause, isPaused && isRunning && stop]
 }
 
 /** @param {{ scope: Scope }} props */

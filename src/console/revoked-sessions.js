@@ -1,5 +1,5 @@
-// Tells an operator what else ends with a lock. If a session was opened without `supportsRevoke`, revoking one of its
-// locks revokes the whole session, with all its other locks and waits.
+// Tells an operator what else ends with a lock. If a session was opened without `supportsRevoke`, or has too many
+// revoked locks, revoking one of its locks revokes the whole session, with all its other locks and waits.
 import { html } from './preact.js'
 import { Name, sessionLink } from './components.js'
 import { number, pluralize, sentence } from './format.js'
@@ -10,6 +10,8 @@ import { number, pluralize, sentence } from './format.js'
 
 const sessionsReadMax = 10
 const locksNamedMax = 100
+/** The most revoked locks that a session can hold without being revoked itself. */
+const revokedPerSessionMax = 64
 
 /**
  * Reads the sessions that are revoked together with these holders.
@@ -18,7 +20,7 @@ const locksNamedMax = 100
  * @returns {Promise<RevokedSessions>}
  */
 export async function readRevokedSessions(read, holders) {
-  const ids = [...new Set(holders.flatMap(({ session, revokesSession }) => (revokesSession ? (session ?? []) : [])))]
+  const ids = revokedSessionIds(holders)
   const readOpen = (/** @type {string} */ id) =>
     read(`v1/sessions/${id}`).catch((/** @type {ApiError} */ failure) => {
       if (failure.code !== 'session_ended') throw failure
@@ -26,6 +28,21 @@ export async function readRevokedSessions(read, holders) {
     })
   const sessions = await Promise.all(ids.slice(0, sessionsReadMax).map(readOpen))
   return { sessions: sessions.flat(), isPartial: ids.length > sessionsReadMax }
+}
+
+/** `revokesSession` assumes that only one grant is revoked, so the others are counted here. @param {readonly Holder[]} holders */
+function revokedSessionIds(holders) {
+  /** @type {Map<string, number>} */
+  const counts = new Map()
+  /** @type {Set<string>} */
+  const ids = new Set()
+  for (const { session, revokesSession } of holders) {
+    if (session === null) continue
+    const count = (counts.get(session) ?? 0) + 1
+    counts.set(session, count)
+    if (revokesSession || count > revokedPerSessionMax) ids.add(session)
+  }
+  return [...ids]
 }
 
 /**
@@ -44,7 +61,7 @@ export function otherLosses({ data, failure }, isTarget) {
       (session) =>
         html`<div class="notice warn">
           <p>
-            ${['The whole session ', sessionName(session), ' is revoked, because it does not support revoking only one lock.']}
+            ${['The whole session ', sessionName(session), ' is revoked, because the chosen locks cannot be revoked separately.']}
           </p>
           ${sessionLosses(session, 'other lock')}
         </div>`,
@@ -54,7 +71,7 @@ export function otherLosses({ data, failure }, isTarget) {
 
 /** @param {Session} session */
 export function sessionName({ session, name }) {
-  return name ? [html`<b><${Name} text=${name} /></b>`, ` (${session})`] : session
+  return name ? [html`<b><${Name} text=${name} /></b>`, ' ', html`<span class="id">(${session})</span>`] : session
 }
 
 /** Names the locks and waits that end with a session. @param {Pick<Session, 'holds' | 'waits'>} session */

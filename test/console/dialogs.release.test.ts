@@ -1,6 +1,7 @@
 // Tests that the console's dialogs keep their target, and say all that an action affects.
 import type { Route } from 'playwright-core'
 import t from 'tap'
+import { takenListedMax } from '../../src/lockfsm/rules/taken-grants.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 import { call } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
@@ -36,6 +37,29 @@ t.test('a folder shows its pause in the list and on its page, and offers no seco
   await page.getByText('Paused by an operator', { exact: true }).waitFor()
   await page.getByText('release freeze').waitFor()
   t.same(await page.locator('.title button, .actions button').allInnerTexts(), ['Stop running work', 'Resume'])
+})
+
+t.test('a folder inside a paused one can get a longer pause of its own', async (t) => {
+  await take(url, 'regions/eu/deploy')
+  await pause('regions/', { durationMs: 900_000 })
+  const page = await open(t, browser, `${url}/#/locks?prefix=regions/eu/`)
+  await page.getByRole('button', { name: 'Stop running work' }).waitFor()
+  await openDialog(page, 'Pause')
+  await confirm(page, 'until the audit is over')
+  await page.getByRole('button', { name: 'Resume regions/eu/' }).waitFor()
+  t.same(await page.locator('.title button, .actions button').allInnerTexts(), [
+    'Stop running work',
+    'Resume',
+    'Resume',
+  ])
+})
+
+t.test('a folder says that its pauses are unknown', async (t) => {
+  const page = await open(t, browser, `${url}/#/sessions`)
+  await page.route('**/v1/pauses', (route) => route.abort())
+  await visit(page, { place: 'locks?prefix=idle/', heading: 'Locks' })
+  await page.getByText('No matching locks').waitFor()
+  t.match(await page.locator('main').innerText(), /Pauses\s+Could not load this data/)
 })
 
 t.test('the pause dialog names a pause that is made while it is open', async (t) => {
@@ -148,6 +172,23 @@ t.test('revoking names the locks and waits that end with the session, if it does
   t.match(await dialog.innerText(), 'can no longer renew single/a.')
   t.notMatch(await dialog.innerText(), /whole session|single\/b/)
 })
+
+for (const count of [takenListedMax, takenListedMax + 1])
+  t.test(`stopping ${count} locks of a session names its other lock exactly if that ends too`, async (t) => {
+    const { body } = await call(`${url}/v1/sessions`, { body: { ttlMs: 600_000, supportsRevoke: true } })
+    const bystander = `bystander-${count}`
+    const names = Array.from({ length: count }, (_, index) => `batch-${count}/${index}`)
+    await Promise.all([bystander, ...names].map((name) => take(url, name, { session: body['session'] })))
+    const page = await open(t, browser, `${url}/#/locks?prefix=batch-${count}/`)
+    const dialog = await openDialog(page, 'Pause')
+    await dialog.getByLabel('Stop running work').check()
+    await dialog.getByRole('button', { name: 'Pause', disabled: false }).waitFor()
+    const endsSession = count > takenListedMax
+    t.same(await dialog.getByRole('listitem').allInnerTexts(), endsSession ? [bystander] : [])
+    await confirm(page, 'bad batch')
+    await dialog.waitFor({ state: 'detached' })
+    t.match(await readLock(bystander), { holders: [{ revoked: endsSession ? true : undefined }] })
+  })
 
 t.test('a session that is revoked without having been named is reported', async (t) => {
   const session = await openSession(url, 'surprised')
