@@ -104,6 +104,9 @@ export class HolderChecks {
       const { process, onLost } = program
       if (process.main.hasExited || table.nextToken <= lock.token) continue
       if (holderIn(table, belief) !== undefined) continue
+      // A node that lags may not have applied the retry that claimed the grant, and hides the grant until then.
+      const isLagging = replica !== this.#newest
+      if (isLagging && (viewLock(table, asLockName(lock.name)).unclaimedCount ?? 0) > 0) continue
       if (!this.#ended.has(belief))
         this.#events.count(process.main.isRunning ? 'locks lost' : 'locks lost by a blocked holder')
       this.#ended.add(belief)
