@@ -68,6 +68,16 @@ t.test('a call stays with a node that responds to its probe just after another n
   )
 })
 
+t.test('a node is still probed after one of its two calls has ended', async (t) => {
+  const environment = new VirtualEnvironment(() => ready)
+  const monitor = new NodeMonitor(environment, { origins: [] })
+  const watch = () => monitor.watch(a, { waits: true, signal: undefined })
+  watch()
+  monitor.end(watch(), false)
+  await environment.pass(250)
+  t.match(environment.sent, [{ path: '/readyz' }])
+})
+
 t.test('every wait has a short form for plain HTTP, which is the same request', async (t) => {
   for (const wait of [{ waitMs: 30_000 }, { waitMs: Infinity, session: 's-1' }]) {
     const world = new VirtualEnvironment((request) => granted(request))

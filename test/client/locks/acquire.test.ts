@@ -146,3 +146,28 @@ t.test('a multi-lock that arrives late is returned only after each of its locks 
     ['/v1/locks/acquire', '/v1/locks/x/renew', '/v1/locks/y/renew'],
   )
 })
+
+t.test('a grant whose maximum hold time is spent is returned, although its renewal succeeds', async (t) => {
+  const environment = new VirtualEnvironment((request, count) => {
+    if (!request.path.endsWith('/acquire')) return { status: 200, body: { lock: 'x', token: 1, validForMs: 4900 } }
+    if (count > 0) return granted(request, 2)
+    return { status: 200, body: { ...Object(granted(request).body), validForMs: 0, maxValidForMs: 0 } }
+  })
+  environment.createLeaseManager = () => new ManualLeaseManager()
+  const client = new LockClient({ endpoints: ['http://node:1'] }, environment)
+  t.equal((await environment.run(client.acquire('x', { maxHoldMs: 5000 }))).token, 2)
+  t.match(
+    environment.sent.find(({ path }) => path.endsWith('/release')),
+    { fields: { token: 1 } },
+  )
+})
+
+t.test('close() stops the holder of a shared lock after another holder in this client has released it', async (t) => {
+  const { environment, client } = startGranting({ status: 200, body: { lock: 'x', token: 1 } })
+  const acquire = () => environment.run(client.acquire('x', { mode: 'shared' }))
+  const first = await acquire()
+  const second = await acquire()
+  await environment.run(first.release())
+  await environment.run(client.close())
+  t.match(second.signal.reason, { code: 'closed' })
+})
