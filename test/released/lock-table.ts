@@ -67,7 +67,8 @@ class TwinTable extends Table {
     const entry = { time: asClusterTime(time ?? this.state.time), commands }
     const effectsOf = (rules: Rules, state: LockState) => ({
       outcomes: rules.apply(state, entry),
-      events: state.events,
+      // Events are neither stored nor sent to other nodes, and only this release marks those of a forced close.
+      events: state.events.map(({ isForced: _, ...event }) => event),
       nextDeadline: rules.nextDeadline(state),
       changes: rules
         .takeDelta(state)
