@@ -11,6 +11,8 @@ export const removedPackageNames: readonly string[] = [
   'flag holdfast elect --every VALUE',
   'flag holdfast watch --interval VALUE',
   'flag holdfast elect --interval VALUE',
+  // Only `cluster.sh` set this, and the manual did not name it.
+  'variable HOLDFAST_STOPPED_ENDPOINTS',
   // These were the codes of warnings, which are now errors.
   'variable HOLDFAST_IGNORED_OPTION',
   'variable HOLDFAST_LAZY_RESULT',
