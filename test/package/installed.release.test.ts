@@ -103,7 +103,7 @@ t.test('TypeScript 5.0 compiles programs with each module format and resolution'
   ] as const) {
     project.run('npm', 'pkg', 'set', `type=${type}`)
     project.run('tsc', ...strict, '--module', module, 'app.ts')
-    t.equal(project.run('node', 'app.js'), 'lock_held 1\n', `${type}, --module ${module}`)
+    t.match(project.run('node', 'app.js'), /^lock_held \d{16}\n$/, `${type}, --module ${module}`)
   }
 })
 
