@@ -249,7 +249,7 @@ export const clientMutants: readonly ClientMutant[] = [
     'secrets.token_hex(16)',
     'vars(Client._acquire).setdefault(path, secrets.token_hex(16))',
   ]),
-  ofExample('sends no owner', 'default owner', ['self._owner or self._process.default_owner', 'None']),
+  ofExample('sends no owner', 'default owner', ['self._owner or f"{socket.gethostname()}:{os.getpid()}"', 'None']),
   ofExample('does not encode a percent sign', 'reserved characters in a name', [
     'quote(name, safe="")',
     'quote(name, safe="%")',
