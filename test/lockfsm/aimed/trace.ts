@@ -29,7 +29,9 @@ export function* traceOf(seed: number, { lastVersion, visit = (state) => state }
     const { state } = table
     const outcomes = apply(state, entry)
     const digest = ++position % entriesPerDigest === 0 ? { records: digestOf(state), usage: usageOf(state) } : null
-    const effects = { outcomes, events: state.events, due: nextDeadline(state), bytes: usedBytes(state), digest }
+    // The recorded releases lack this mark. Events are neither stored nor sent to other nodes.
+    const events = state.events.map(({ isForced: _, ...event }) => event)
+    const effects = { outcomes, events, due: nextDeadline(state), bytes: usedBytes(state), digest }
     yield { entry, effects }
     table.state = visit(state, position)
   }
