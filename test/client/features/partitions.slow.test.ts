@@ -288,10 +288,17 @@ t.test('a new list stops the removed partitions, starts the added ones, and leav
   await cluster.untilBalanced(workers)
   log.length = reasons.length = 0
   t.throws(() => workers[0]?.setPartitions([]), { code: 'invalid_option' })
-  for (const worker of workers) worker.setPartitions(['v', 'w', 'x', 'y'])
+  // Two processes never change their lists at the same instant. Until the second has, only the first can run `v`.
+  for (const worker of workers) {
+    worker.setPartitions(['v', 'w', 'x', 'y'])
+    await cluster.advance(50)
+  }
   await cluster.untilBalanced(workers)
-  t.same([log.map((line) => line.replace(/[ab]/, '')).sort(), sizesOf(workers), errors], [['+v', '-z'], [2, 2], []])
-  t.match(reasons, [{ code: 'aborted', message: 'orders/partitions/z was removed from the list' }])
+  t.same([log, sizesOf(workers), errors], [['+av', '-bz', '-av', '+bv'], [2, 2], []])
+  t.match(reasons, [
+    { code: 'aborted', message: 'orders/partitions/z was removed from the list' },
+    { code: 'aborted', message: 'orders/partitions/v moves to another worker' },
+  ])
 })
 
 for (const how of ['revokeLock', 'breakLock', 'maxHoldMs'] as const) {
