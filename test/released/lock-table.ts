@@ -12,6 +12,7 @@ import type { Command, NumberedCommand } from '../../src/lockfsm/state/command.t
 import { liveRecord } from '../../src/lockfsm/state/records.ts'
 import { createState } from '../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
+import { asReleasedEvent } from '../lockfsm/aimed/trace.ts'
 import { anyHistory } from '../lockfsm/commands.ts'
 import { anyPlan, fullPlan } from '../lockfsm/large-table-plans.ts'
 import { play } from '../lockfsm/large-tables.ts'
@@ -67,8 +68,7 @@ class TwinTable extends Table {
     const entry = { time: asClusterTime(time ?? this.state.time), commands }
     const effectsOf = (rules: Rules, state: LockState) => ({
       outcomes: rules.apply(state, entry),
-      // Events are neither stored nor sent to other nodes, and only this release marks those of a forced close.
-      events: state.events.map(({ isForced: _, ...event }) => event),
+      events: state.events.map(asReleasedEvent),
       nextDeadline: rules.nextDeadline(state),
       changes: rules
         .takeDelta(state)
