@@ -14,7 +14,7 @@
     <dependency>
       <groupId>holdfast</groupId>
       <artifactId>holdfast-client</artifactId>
-      <version>1.3.0</version>
+      <version>2.0.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>

@@ -30,7 +30,7 @@ from ._options import HoldOptions, LockOptions, PartitionOptions, RunOptions, Sc
 from ._request import QueuePosition
 from ._uninterrupted import uninterrupted
 
-__version__ = "1.3.0"
+__version__ = "2.0.0"
 
 __all__ = [
     "AccessDenied",
