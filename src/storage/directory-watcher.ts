@@ -64,6 +64,8 @@ export class DirectoryWatcher {
     this.#logRepair = new LogRepair(source.database)
     this.#intact = intact
     this.#synced = intact.directory
+    // The log may already have the batches that were replayed from the journal.
+    this.#recordLogSize()
     if (source.observer === undefined) return
     this.#tickTimer = setTimeout(() => this.#poll(), tickMs).unref()
     this.#pollTimer = setInterval(() => this.#poll(), source.observer.pollMs ?? pollMsDefault).unref()
@@ -91,6 +93,15 @@ export class DirectoryWatcher {
     // On macOS, neither O_DSYNC nor LevelDB's fsync flushes the drive's cache. Node.js syncs with F_FULLFSYNC, which does.
     if (process.platform === 'darwin') await this.#handle.sync()
     await this.#syncIfChanged()
+  }
+
+  /** Like `confirm`, for a write to the database, which extends its write-ahead log. */
+  async confirmBatch(write: Promise<void>): Promise<void> {
+    await this.confirm(write)
+    this.#recordLogSize()
+  }
+
+  #recordLogSize(): void {
     const { newestLog } = this.#intact
     if (newestLog !== null) this.#logRepair.recordSize(newestLog.path)
   }

@@ -325,7 +325,7 @@ class LevelStateStore implements StateStore {
   }
 
   async #writeSynced(chained: Batch): Promise<void> {
-    await this.#watcher.confirm(chained.write({ sync: true }))
+    await this.#watcher.confirmBatch(chained.write({ sync: true }))
   }
 
   /** Reads a generation back and compares its record count and digest with the checkpoint. */

@@ -181,7 +181,7 @@ export class LogFiles {
     for (const value of this.#journaled.concat(entries)) chained.put(entryKey(indexOfValue(value)), value)
     for (let index = lastIndex + 1; index <= lastIndexBefore; index++) chained.del(entryKey(asIndex(index)))
     putRecords(chained, this.#inDatabase, records.encoded)
-    await this.#watcher.confirm(chained.write({ sync: true }))
+    await this.#watcher.confirmBatch(chained.write({ sync: true }))
     // A new array, because reads in progress still use the old one.
     this.#journaled = this.#journaled.slice(carried)
     this.#inDatabase = records.encoded

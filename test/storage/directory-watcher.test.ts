@@ -19,7 +19,7 @@ import { type LevelLogOptions, openLevelLogStore } from '../../src/storage/level
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { write } from './builders.ts'
 import { copyOf, fillLog, newest } from './corrupt-files.ts'
-import { append, journaledLog } from './journal-builders.ts'
+import { append, closeWithoutDraining, journaledLog } from './journal-builders.ts'
 
 t.jobs = 4
 
@@ -188,6 +188,16 @@ void t.test('a write-ahead log that was emptied since the last poll is repaired 
   await fillLog(store, { from: 11, to: 11 })
   await store.close()
   t.equal(await lastIndexIn(directory), 11)
+})
+
+void t.test('a write-ahead log that has only the batches of a replayed journal is repaired too', async (t) => {
+  const { directory, store: crashed } = await journaledLog(t, 3)
+  await closeWithoutDraining(t, crashed)
+  const store = await openLevelLogStore(directory)
+  await append(store, { from: 4, to: 4 })
+  truncateSync(newest(directory, '.log'))
+  await closeWithoutDraining(t, store)
+  t.equal(await lastIndexIn(directory), 4)
 })
 
 const journalLosses: Record<string, (journal: string) => void> = {
