@@ -12,6 +12,8 @@ const localName = /^[^.]*$|(?:^|\.)localhost\.?$|^host\.docker\.internal\.?$/
 
 export class Hosts {
   readonly #configured: ReadonlySet<string>
+  /** The last header that was accepted for every connection. Most requests have the same one. */
+  #accepted = ''
 
   /** `configured`: the host names in this node's configuration. */
   constructor(configured: readonly string[]) {
@@ -19,10 +21,16 @@ export class Hosts {
   }
 
   isForeign({ headers: { host = '' }, socket }: IncomingMessage): boolean {
+    if (host === this.#accepted) return false
     const name = host.replace(/:\d*$/, '').toLowerCase()
-    if (isIP(name.replace(/^\[(.*)\]$/, '$1')) !== 0 || localName.test(name)) return false
-    const domain = withoutFinalDot(name)
-    return !this.#configured.has(domain) && !isCertified(socket, domain)
+    if (!this.#isKnown(name)) return !isCertified(socket, withoutFinalDot(name))
+    this.#accepted = host
+    return false
+  }
+
+  #isKnown(name: string): boolean {
+    const isAddress = isIP(name.replace(/^\[(.*)\]$/, '$1')) !== 0
+    return isAddress || localName.test(name) || this.#configured.has(withoutFinalDot(name))
   }
 }
 

@@ -30,6 +30,13 @@ t.test('a name that only resembles a local or configured one is foreign', async 
   for (const host of [...addresses, ...names]) t.equal((await request('GET /healthz', host)).status, 403, host)
 })
 
+t.test('a foreign name is rejected each time, also after a known one was served', async (t) => {
+  const statuses = []
+  for (const host of ['locks.example', 'page.example', 'page.example', 'locks.example'])
+    statuses.push((await request('GET /healthz', host)).status)
+  t.strictSame(statuses, [200, 403, 403, 200])
+})
+
 t.test('IP addresses, local names and configured names are served', async (t) => {
   const addresses = ['127.0.0.1:7100', '192.0.2.1', '[::1]:7100', '[::ffff:127.0.0.1]']
   const local = ['localhost:7100', 'localhost.', 'n1:7100', 'app.LOCALHOST', 'host.docker.internal:7101', '']
