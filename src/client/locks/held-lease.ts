@@ -64,9 +64,11 @@ export abstract class HeldLease {
   }
 
   get signal(): AbortSignal {
-    const reason = this.loss ?? this.#interruption
+    const { loss } = this
     if (this.#controller === null) {
       this.#controller = createLiveController(this)
+      // A signal keeps its first reason, and a lost lease cannot be interrupted.
+      const reason = this.#interruption ?? loss
       if (reason !== null) this.#controller.abort(reason)
     }
     return this.#controller.signal

@@ -97,6 +97,20 @@ t.test('the signal of the caller stops the work, and the lock is held until the 
   t.same(await holders('caller'), [])
 })
 
+for (const when of ['before', 'after'])
+  void t.test(`the signal has the first reason to stop, if the work first reads it ${when} two of them`, async (t) => {
+    const { client, leases } = await startWorld(t)
+    const abort = new AbortController()
+    const working = client.withLock('twice', { signal: abort.signal }, (held) => {
+      if (when === 'before') t.notOk(held.signal.aborted)
+      abort.abort()
+      leases.last.lose()
+      t.match(held.signal.reason, { code: 'aborted' })
+      t.equal({ ...held }.signal, held.lock.signal, 'a copy of the argument has the signal')
+    })
+    await t.rejects(working, { code: 'lock_lost' })
+  })
+
 t.test('work may release the lock itself', async (t) => {
   const { client, holders } = await startWorld(t)
   const result = await client.withLock('early', async ({ lock }) => {
