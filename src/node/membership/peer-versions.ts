@@ -129,6 +129,8 @@ export class PeerVersions {
 
   /** The version that the leader should upgrade to now, or null if it must wait or there is no newer one. */
   due(current: ClusterVersion): ClusterVersion | null {
+    // The leader asks in every turn.
+    if (current >= this.#options.releaseInfo.maxVersion) return null
     return this.#dueForAll(current) ?? (current < oldestServedVersion ? oldestServedVersion : null)
   }
 
