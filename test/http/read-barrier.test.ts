@@ -6,7 +6,7 @@ import type { Test } from 'tap'
 import { Access } from '../../src/access/access.ts'
 import { createKey } from '../../src/access/access-keys.ts'
 import { accessSettings } from '../../src/base/config-source.ts'
-import { firstClusterVersion } from '../../src/base/ids.ts'
+import { asIndex, firstClusterVersion } from '../../src/base/ids.ts'
 import type { IdentitiesRecord } from '../../src/lockfsm/state/identities.ts'
 import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
@@ -20,13 +20,18 @@ import type { Asked } from '../support/http/calling.ts'
 import { serveReplica, startOneMember } from '../support/http/one-member.ts'
 
 const { key, ...hashed } = createKey()
-const identities = { ann: { hold: ['a'], read: ['a*'], keys: [hashed] } }
+const { key: rootKey, ...rootHashed } = createKey()
+const identities = {
+  ann: { hold: ['a'], read: ['a*'], keys: [hashed] },
+  root: { administer: true, keys: [rootHashed] },
+}
 
 /**
  * A ready node at the oldest served version. `catchUp` is what a read barrier applies; null if there is no quorum.
  * `whileQueued` runs between the arrival of a list and its turn, and `status` is what the member reports.
+ * With `hasUnapplied`, the node knows of committed entries that it has not applied.
  */
-async function serveLagging(t: Test, { isGuarded = false, failsClosed = false } = {}) {
+async function serveLagging(t: Test, { isGuarded = false, failsClosed = false, hasUnapplied = false } = {}) {
   const lock = { ...createState(defaultLimits), version: oldestServedVersion, requiresAccess: isGuarded }
   const commands: UnstampedCommand[] = []
   const cluster = {
@@ -56,8 +61,10 @@ async function serveLagging(t: Test, { isGuarded = false, failsClosed = false } 
   const app = await serveReplica(
     {
       table: lock,
+      ...(hasUnapplied && { appliedIndex: asIndex(0) }),
       identities: stored as StoredIdentities,
       longReads,
+      backups: { begin: () => 'busy' } as never,
       statuses: {
         collect: (done: (all: unknown) => void) =>
           setImmediate(() => done(new Map([['n1', { lags: [], ...cluster.status() }]]))),
@@ -196,6 +203,24 @@ t.test('a stale list keeps its queue position if another identity changes, and n
   cluster.catchUp = null
   t.match(await ask(app, staleLocks), { status: 200, body: { locks: [] } })
   t.equal(turns, 1)
+})
+
+t.test('a stale backup needs a read barrier while a committed entry may still deny its caller', async (t) => {
+  for (const kind of [{ isGuarded: true }, { failsClosed: true }]) {
+    const { app, cluster } = await serveLagging(t, { hasUnapplied: true, ...kind })
+    const headers = { authorization: `Bearer ${rootKey}` }
+    const backUp = () => ask(app, { method: 'GET', url: '/v1/backup?consistency=stale', headers })
+    cluster.catchUp = null
+    isProblem(t, await backUp(), 'no_leader')
+    cluster.catchUp = {}
+    isProblem(t, await backUp(), 'overloaded', { detail: /already sending a backup/ })
+  }
+})
+
+t.test('a stale list needs no quorum, because it shows only the entries that are applied', async (t) => {
+  const { app, cluster } = await serveLagging(t, { isGuarded: true, hasUnapplied: true })
+  cluster.catchUp = null
+  t.equal((await ask(app, staleLocks)).status, 200)
 })
 
 t.test('a lagging node without an access file hides the configuration errors of enforcing peers', async (t) => {

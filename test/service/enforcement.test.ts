@@ -1,4 +1,4 @@
-// Tests what a node without an access file concludes from the signs that its peers have one.
+// Tests the record that a cluster enforces permissions, and what a node without an access file concludes about its peers.
 import t from 'tap'
 import { accessSettings } from '../../src/base/config-source.ts'
 import { Enforcement } from '../../src/service/auth/enforcement.ts'
@@ -8,6 +8,16 @@ import { startGuarded } from '../support/http/guarded.ts'
 import { createNode } from '../support/http/one-member.ts'
 
 const log = createLog('n1', 'silent')
+
+t.test('only a node that enforces permissions records that in the lock table', async (t) => {
+  const { node, as } = await startGuarded(t, { ann: { hold: ['a/'] } }, { mode: 'report' })
+  for (const mode of ['unset', 'open', 'report', 'require'] as const) {
+    new Enforcement(mode, node, log).check()
+    // This command follows the record in the log.
+    await as('ann').lock('acquire', `a/${mode}`)
+    t.equal(node.replica?.table.requiresAccess, mode === 'require', mode)
+  }
+})
 
 t.test('only a node that may have to close is contradicted by a peer that enforces permissions', async (t) => {
   const node = createNode()

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { createKey } from '../../../src/access/access-keys.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { acquire, isProblem, openSession, tokenOf } from '../../support/http/calling.ts'
 import { acquire as acquireLine, LineClient } from '../mux/line-client.ts'
 import { serve } from '../../support/http/one-member.ts'
@@ -183,6 +184,22 @@ t.test('a quota error names the limit and the identity, and the caller can read 
   const rights = { read: ['*'], hold: ['a/'], operate: [], administer: [] }
   t.has((await as('ann').get('/v1/access')).body, { mode: 'require', identity: 'ann', rights, limit: 1, used: 1 })
   t.has((await using(null).get('/v1/access')).body, { mode: 'require', identity: null })
+})
+
+t.test("the release of another identity's lock is audited even if its outcome is unknown", async (t) => {
+  const { as, acts, node } = await startGuarded(t, team)
+  const token = tokenOf(await as('ann').lock('acquire', 'team/x'))
+  assert(node.replica !== null, 'the node is ready')
+  t.capture(node.replica, 'call', (request) => {
+    request.respond({ kind: 'unknown' })
+    return () => {}
+  })
+  for (const name of ['ann', 'bob', 'lead'] as const)
+    isProblem(t, await as(name).lock('release', 'team/x', { token }), 'outcome_unknown')
+  t.match(acts, [
+    { identity: 'bob', outcome: 'not_owner', detail: 'it belongs to ann' },
+    { identity: 'lead', outcome: 'outcome_unknown', owners: ['ann'] },
+  ])
 })
 
 t.test("a limit of the whole cluster is not audited as a denial, unlike an identity's own", async (t) => {
