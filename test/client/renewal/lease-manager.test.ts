@@ -176,6 +176,18 @@ t.test(
   },
 )
 
+t.test('suspensions add up, even if each is too short for the clocks to show it', async (t) => {
+  const bench = new Harness()
+  bench.suspendedMs = 0
+  const lease = bench.hold({ validForMs: 100_000, ttlMs: 100_000 })
+  for (let count = 0; count < 200; count++) {
+    bench.suspendedMs += 5
+    bench.pass(100)
+  }
+  bench.pass(lease.remainingMs() + 100)
+  t.equal(bench.lost.length, 1)
+})
+
 t.test('an old renewal does not shorten a lease, and a renewal of another lease does not change it', async (t) => {
   const bench = new Harness()
   const kept = bench.hold()
