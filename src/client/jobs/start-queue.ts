@@ -1,6 +1,6 @@
 // Spreads the starts of a client's schedules over the turns of the event loop. A start computes several scheduled times,
 // and an application may register thousands of schedules in one loop.
-import type { Timers } from '../shared/clock.ts'
+import type { Environment } from '../locks/context.ts'
 import { listenTo } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 
@@ -8,13 +8,13 @@ import type { StopSignal } from '../shared/stop-signal.ts'
 const startsPerTurn = 10
 
 export class StartQueue {
-  readonly #timers: Timers
+  readonly #environment: Pick<Environment, 'setTimer' | 'soon'>
   /** The functions that end the waits, in the order of arrival. */
   readonly #waiting = new Set<() => void>()
   #startsInTurn = 0
 
-  constructor(timers: Timers) {
-    this.#timers = timers
+  constructor(environment: Pick<Environment, 'setTimer' | 'soon'>) {
+    this.#environment = environment
   }
 
   /** Resolves when the caller may start, or as soon as the signal aborts. */
@@ -35,14 +35,18 @@ export class StartQueue {
   #admit(): void {
     for (const endWait of this.#waiting) {
       if (this.#startsInTurn === startsPerTurn) return
-      if (this.#startsInTurn === 0) this.#timers.setTimer(0, () => this.#beginTurn())
+      if (this.#startsInTurn === 0) this.#scheduleTurn()
       this.#startsInTurn++
       endWait()
     }
   }
 
-  #beginTurn(): void {
-    this.#startsInTurn = 0
-    this.#admit()
+  #scheduleTurn(): void {
+    const beginTurn = (): void => {
+      this.#startsInTurn = 0
+      this.#admit()
+    }
+    if (this.#environment.soon === undefined) this.#environment.setTimer(0, beginTurn)
+    else this.#environment.soon(beginTurn)
   }
 }

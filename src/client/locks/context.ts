@@ -39,6 +39,8 @@ export interface Environment extends Platform {
   isTearingDown?(): boolean
   /** Only in a test cluster: like `setTimer`, but it also fires if virtual time stands still for long. */
   setGraceTimer?(delayMs: number, fire: () => void): Timer
+  /** Only in a test cluster: replaces a timer without a delay, which would wait until virtual time advances. */
+  soon?(run: () => void): void
   /** Closes idle connections. No exchange may be started afterward. */
   close(): void
 }

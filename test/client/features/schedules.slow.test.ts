@@ -42,6 +42,15 @@ t.test('a client starts ten schedules in each turn, and none misses a run that i
   t.same([begun.size, begun.has(34)], [34, false])
 })
 
+t.test('all of many schedules start while virtual time stands still', async (t) => {
+  await using own = await TestCluster.start({ time: 'virtual', nodes: 1 })
+  const client = own.client()
+  let begun = 0
+  for (let job = 0; job < 35; job++) client.schedule(`job-${job}`, '@daily', { catchUpMs: 60_000 }, () => void begun++)
+  await own.advance(0)
+  t.equal(begun, 35)
+})
+
 t.test('another machine takes over from one that stops in the middle of a run', async (t) => {
   const { begun, errors, start } = jobOf(t)
   const { work, finish } = slowWork()
