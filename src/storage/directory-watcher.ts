@@ -165,6 +165,8 @@ export class DirectoryWatcher {
       if (loss !== null) return loss
       this.#intact = now
       this.#isWarned = false
+      // The last batch may have started a log that no listing has shown before.
+      this.#recordLogSize()
     } catch (error) {
       // An error such as EMFILE says nothing about the files.
       if (!isMissingFile(error)) return this.#warn(`cannot check ${this.#directory}: ${asError(error).message}`)

@@ -17,7 +17,7 @@ export class LogRepair {
     this.#database = database
   }
 
-  /** Call this after each write to the database, with the log that LevelDB appends to. */
+  /** Call this after each write to the database and each listing, with the log that LevelDB appends to. */
   recordSize(path: string): void {
     const bytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0
     if (this.#log?.path !== path || bytes > this.#log.bytes) this.#log = { path, bytes }

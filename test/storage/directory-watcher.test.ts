@@ -200,6 +200,31 @@ void t.test('a write-ahead log that has only the batches of a replayed journal i
   t.equal(await lastIndexIn(directory), 4)
 })
 
+void t.test('a write-ahead log that began while the directory could not be listed is repaired too', async (t) => {
+  let canList = true
+  const observer = {
+    get otherFiles() {
+      if (canList) return []
+      throw new Error('EMFILE: too many open files')
+    },
+    deleted: (finding: string) => t.fail(finding),
+    warn: () => {},
+  }
+  const { directory, store: first } = await journaledLog(t, 3)
+  await first.close()
+  const store = await openLevelLogStore(directory, { writeBufferBytes: 64 * 1024, observer })
+  const oldLog = newest(directory, '.log')
+  canList = false
+  // These entries are too large for the journal.
+  await append(store, { from: 4, to: 5, bytes: 100_000 })
+  t.not(newest(directory, '.log'), oldLog)
+  canList = true
+  await append(store, { from: 6, to: 6 })
+  truncateSync(newest(directory, '.log'))
+  await closeWithoutDraining(t, store)
+  t.equal(await lastIndexIn(directory), 6)
+})
+
 const journalLosses: Record<string, (journal: string) => void> = {
   deleted: (journal) => rmSync(journal),
   'replaced by a copy': (journal) => {
