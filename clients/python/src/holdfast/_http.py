@@ -27,6 +27,7 @@ _SIMPLE_HEAD = re.compile(
     rb"(?P<headers>(?:[\w-]+: [!-~][ -~]*(?<! )\r\n){1,64})"
     rb"\r\n"
 )
+_HEADER = re.compile(r"([^:]+): (.+)\r\n")
 
 
 @dataclass(frozen=True)
@@ -68,9 +69,9 @@ class Connection:
         fields = {"Host": self._host, "Accept-Encoding": "identity", **headers}
         if content:
             fields |= {"Content-Type": "application/json", "Content-Length": str(len(content))}
-        head = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
+        head = "\r\n".join(map(": ".join, fields.items()))
         try:
-            self._write(f"{method} {self._prefix}{path} HTTP/1.1\r\n{head}\r\n".encode() + content)
+            self._write(f"{method} {self._prefix}{path} HTTP/1.1\r\n{head}\r\n\r\n".encode() + content)
         except OSError:
             self._clear_tls_errors()
             raise
@@ -162,13 +163,10 @@ def parse_simple_response(received: bytes) -> HttpResponse | None:
     head = _SIMPLE_HEAD.match(received)
     if head is None:
         return None
-    headers = {}
-    for line in head["headers"].decode().splitlines():
-        name, _, value = line.partition(": ")
-        name = name.lower()
-        if name in headers:
-            return None
-        headers[name] = value
+    fields = _HEADER.findall(head["headers"].decode())
+    headers = {name.lower(): value for name, value in fields}
+    if len(headers) < len(fields):
+        return None
     content = received[head.end() :]
     if "transfer-encoding" in headers or headers.get("content-length") != str(len(content)):
         return None
