@@ -33,11 +33,19 @@ export function inTimeZone(when: When, timeZone: string | undefined): When {
 
 /** Throws `invalid_option` if `when` is malformed, never fires after `from`, or fires too often. */
 export function timetableOf(when: When, from: number, shared = new SharedTimetables()): Timetable {
-  const next = typeof when === 'function' ? cached(ofFunction(when)) : shared.of(expressionIn(when))
-  const fault = whyUnusable(next, { from, isCron: typeof when !== 'function' })
-  if (fault !== null) throw invalid('when', fault)
+  if (typeof when !== 'function') {
+    const expression = expressionIn(when)
+    return usable(shared.of(expression), { from, cron: expression.cron })
+  }
+  const next = usable(cached(ofFunction(when)), { from, cron: null })
   // A scheduler also asks about the past, and a function that fails there must be rejected at once.
-  if (typeof when === 'function') latestTime(next, from)
+  latestTime(next, from)
+  return next
+}
+
+function usable(next: Timetable, source: { from: number; cron: string | null }): Timetable {
+  const fault = whyUnusable(next, source)
+  if (fault !== null) throw invalid('when', fault)
   return next
 }
 

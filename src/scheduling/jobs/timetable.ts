@@ -13,10 +13,16 @@ export const gapMinMs = 2000
 const timesChecked = 32
 const intervalsMax = 16
 
-/** Says why a timetable is rejected: it never fires after `from`, or fires too often. Returns null if it is usable. */
-export function whyUnusable(next: Timetable, { from, isCron }: { from: number; isCron: boolean }): string | null {
+/**
+ * Says why a timetable is rejected: it never fires after `from`, or fires too often. Returns null if it is usable.
+ * `cron` is its expression, or null if a function computes its times.
+ */
+export function whyUnusable(next: Timetable, { from, cron }: { from: number; cron: string | null }): string | null {
   let time = next(from)
   if (time === null) return 'never fires: no future date matches it'
+  const isCron = cron !== null
+  // Only a sixth field can name seconds. In a time zone, the search below would be a quarter of the cost of `schedule`.
+  if (isCron && cron.trim().split(/\s+/).length < 6) return null
   let wholeMinuteGaps = 0
   for (let count = 0; count < timesChecked; count++) {
     const later = next(time)

@@ -70,7 +70,7 @@ function decideNext(question: Question): Answer {
   // The first call of a scheduler can succeed long after its start, as when all hosts boot together.
   const startedAt = known?.startedAt ?? Math.max(0, now - (question.uptimeMs ?? 0))
   const fault =
-    known === null ? whyUnusable(timetable, { from: Math.max(0, startedAt - (catchUpMs ?? 0)), isCron: true }) : null
+    known === null ? whyUnusable(timetable, { from: Math.max(0, startedAt - (catchUpMs ?? 0)), cron }) : null
   if (fault !== null) throw new InvalidRequest('cron', fault)
 
   const startOf = (planned: number): number => planned + jitterOf(timetable, job, { planned, jitterMs })

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { SharedTimetables, timetableOf } from '../../../src/client/jobs/timetable.ts'
-import { lastDue, runNameOf } from '../../../src/scheduling/jobs/timetable.ts'
+import { lastDue, runNameOf, whyUnusable } from '../../../src/scheduling/jobs/timetable.ts'
 import type { When } from '../../../src/client/index.ts'
 
 // Use an unusual time zone, to show that no result depends on the machine's zone.
@@ -88,6 +88,14 @@ t.test('the only run that was due is found in one step', async (t) => {
   const next = timetableOf('@daily', 0)
   const due = lastDue((after) => (steps++, next(after)), { first: 24 * hour, now: 47 * hour })
   t.same([due, steps], [24 * hour, 1])
+})
+
+t.test('an expression without seconds is checked in one step', async (t) => {
+  let steps = 0
+  const cron = ' 30 2 * * * '
+  const next = timetableOf(cron, 0)
+  const fault = whyUnusable((after) => (steps++, next(after)), { from: 0, cron })
+  t.same([fault, steps], [null, 1])
 })
 
 t.test('schedules share a timetable only if they have the same expression and zone', async (t) => {
