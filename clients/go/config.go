@@ -37,7 +37,8 @@ type Config struct {
 	// ClientCertFile names a PEM file with a client certificate for a gateway, followed
 	// by its intermediate CAs. ClientKeyFile has its private key, unless that is in the
 	// same file. Both may be replaced at any time. If both are empty, the defaults are
-	// HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE.
+	// HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE, provided that
+	// HOLDFAST_PRESENT_CLIENT_CERT is "true", "yes" or "1".
 	ClientCertFile, ClientKeyFile string
 	// TLS configures TLS in code. All endpoints must then use https. Its RootCAs, if
 	// any, replace CAFile, and its certificates replace ClientCertFile.

@@ -13,7 +13,7 @@ import (
 
 var (
 	errClientCertificate = errors.New("a gateway may require a valid client certificate: check " +
-		"ClientCertFile (HOLDFAST_CLIENT_CERT_FILE)")
+		"ClientCertFile (HOLDFAST_CLIENT_CERT_FILE, which needs HOLDFAST_PRESENT_CLIENT_CERT=true)")
 
 	errWrongName = errors.New("a gateway or proxy has probably changed the encoding of the path: make it forward paths unchanged")
 

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -64,7 +65,7 @@ func followClientCertificate(config Config, endpoints []string) (reloader[*tls.C
 		return nil, nil
 	}
 	if !hasOption {
-		config.ClientCertFile, config.ClientKeyFile = env("HOLDFAST_CLIENT_CERT_FILE"), env("HOLDFAST_CLIENT_KEY_FILE")
+		config.ClientCertFile, config.ClientKeyFile = certificateVariables(config.Logger)
 	}
 	if config.ClientCertFile == "" && config.ClientKeyFile == "" {
 		return nil, nil
@@ -76,15 +77,27 @@ func followClientCertificate(config Config, endpoints []string) (reloader[*tls.C
 		config.Logger.Warn("holdfast: an environment variable is ignored", "error", err)
 		return nil, nil
 	}
-	// A certificate that was explicitly turned off must not be presented silently.
-	if !hasOption && slices.Contains([]string{"false", "no", "0"}, strings.ToLower(env("HOLDFAST_PRESENT_CLIENT_CERT"))) {
-		return nil, errors.New("HOLDFAST_PRESENT_CLIENT_CERT is no longer supported: to present no certificate, unset HOLDFAST_CLIENT_CERT_FILE")
-	}
 	sources := []source{{option: clientCertOption, path: config.ClientCertFile}}
 	if config.ClientKeyFile != "" {
 		sources = append(sources, source{option: clientKeyOption, path: config.ClientKeyFile, isPathSecret: true})
 	}
 	return followFiles(parseClientCertificate, config.Logger, sources...)
+}
+
+// certificateVariables requires an opt-in, because they may be meant for another program.
+func certificateVariables(log *slog.Logger) (certFile, keyFile string) {
+	certFile, keyFile = env("HOLDFAST_CLIENT_CERT_FILE"), env("HOLDFAST_CLIENT_KEY_FILE")
+	switch strings.ToLower(env("HOLDFAST_PRESENT_CLIENT_CERT")) {
+	case "true", "yes", "1":
+		return certFile, keyFile
+	case "false", "no", "0":
+		return "", ""
+	}
+	if certFile != "" || keyFile != "" {
+		log.Warn("holdfast: HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE are ignored: " +
+			"set HOLDFAST_PRESENT_CLIENT_CERT to true to use them, or to false to silence this warning")
+	}
+	return "", ""
 }
 
 func checkCertificateHasEffect(config Config, endpoints []string) error {

@@ -516,6 +516,7 @@ func TestTLSConfig(t *testing.T) {
 		config := Config{Endpoints: []string{"a:443"}, Timeout: time.Second, TLS: &tls.Config{RootCAs: roots, ServerName: "gateway", NextProtos: []string{"h2"}}}
 		wantErr(t, f.client(config).WithLock(t.Context(), "lock", succeed, MaxWait(0)), ErrUnavailable)
 		config.TLS.Certificates = server.Certificates
+		t.Setenv("HOLDFAST_PRESENT_CLIENT_CERT", "true")
 		t.Setenv("HOLDFAST_CLIENT_CERT_FILE", "overridden")
 		wantErr(t, f.client(config).WithLock(t.Context(), "lock", succeed, MaxWait(0)), nil)
 	})

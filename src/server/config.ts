@@ -1,5 +1,6 @@
 // Reads and validates a node's configuration from flags or, where a flag is absent, from environment variables.
 import { parseArgs } from 'node:util'
+import { offSpellings, onSpellings } from '../base/switches.ts'
 import { readAccessFlags } from '../access/flags.ts'
 import type { AccessFlags } from '../access/flags.ts'
 import { formatAddress, isWildcard, readAddress } from '../base/address.ts'
@@ -346,7 +347,5 @@ function readReplicatesIdentities(given: (flag: string) => string | null): boole
 }
 
 function parseSwitch(flag: string, text: string): boolean {
-  const onSpellings = ['true', 'yes', '1']
-  const offSpellings = ['false', 'no', '0']
   return onSpellings.includes(parseEnum(flag, text, [...onSpellings, ...offSpellings]))
 }

@@ -5,7 +5,7 @@ import { options } from './flags.ts'
 
 /** Variables of the client, of `holdfast run` and of `cluster.sh`, which often share an environment with a node. */
 const otherVariables =
-  /^HOLDFAST_(?:ENDPOINTS|KEY|(?:KEY|CA|HEADERS|CLIENT_CERT|CLIENT_KEY)_FILE|HEADERS|LOCK|TOKENS?|READING_TOKEN|DEADLINE_MS|ONCE|RUN|ENCLOSING|ATTEMPT|FOLDER|\w+_BASE)$/
+  /^HOLDFAST_(?:ENDPOINTS|KEY|(?:KEY|CA|HEADERS|CLIENT_CERT|CLIENT_KEY)_FILE|HEADERS|PRESENT_CLIENT_CERT|LOCK|TOKENS?|READING_TOKEN|DEADLINE_MS|ONCE|RUN|ENCLOSING|ATTEMPT|FOLDER|\w+_BASE)$/
 /** Kubernetes injects these for each service in the namespace. The group is the name of the service. */
 const serviceVariable = /^(\w+?)_(?:SERVICE_HOST|SERVICE_PORT(?:_\w+)?|PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_[A-Z]+)?)?)$/
 /** Also matches the names that a byte order mark or `export` in an environment file produces. */

@@ -36,6 +36,7 @@ async function statusWith(t: Test, validity: Readonly<Record<'ca' | 'node' | 'cl
   return holdfast(t, ['status'], {
     ...environmentFor(endpoint),
     HOLDFAST_CA_FILE: caFile,
+    HOLDFAST_PRESENT_CLIENT_CERT: 'true',
     HOLDFAST_CLIENT_CERT_FILE: save('client.pem', await certificate(ca, ['client'], validity.client)),
   })
 }

@@ -8,7 +8,7 @@ import { sendRequest, startProxy } from './proxy.ts'
 import { startTlsCluster } from './tls-cluster.ts'
 import { checkVerification } from './verification.ts'
 
-const { upstream } = await startTlsCluster(t, 1)
+const { cluster, upstream } = await startTlsCluster(t, 1)
 const proxy = await startProxy(t, 'nginx', upstream)
 const variables = { ...environmentFor(proxy.url), ...proxy.variables }
 
@@ -47,14 +47,24 @@ t.test('a backup passes nginx, and a command does not inherit the client certifi
   t.notMatch(out, 'HOLDFAST_CLIENT')
 })
 
+t.test('without the opt-in, a command inherits the variables of a client certificate', async (t) => {
+  const own = { HOLDFAST_CLIENT_CERT_FILE: 'own.pem', HOLDFAST_CLIENT_KEY_FILE: 'own.key' }
+  const args = ['run', 'own', '--', 'printenv', ...Object.keys(own)]
+  const { code, out } = await holdfast(t, args, { ...environmentFor(...cluster.nodes.map(({ url }) => url)), ...own })
+  t.same([code, out], [0, 'own.pem\nown.key\n'])
+})
+
 t.test('`holdfast status` says why nginx rejects it', async (t) => {
   const withoutCertificate = { ...variables, HOLDFAST_CLIENT_CERT_FILE: '', HOLDFAST_CLIENT_KEY_FILE: '' }
   t.match((await holdfast(t, ['status'], withoutCertificate)).err, /client certificate/)
   t.match((await holdfast(t, ['status', '--endpoints', `${proxy.url}/more`], variables)).err, /path prefix/)
 })
 
-t.test('a client takes its certificate from options, and explains a wrong prefix', async (t) => {
-  const { ca: caFile, clientCertificate: clientCertFile, clientKey: clientKeyFile } = proxy.files
-  await using client = new LockClient({ endpoints: [`${proxy.url}/more`], caFile, clientCertFile, clientKeyFile })
-  await t.rejects(client.revoke('a'), /path prefix \/locks\/more/)
-})
+t.test(
+  'a client takes its certificate from options, and does not mistake a wrong prefix for an old node',
+  async (t) => {
+    const { ca: caFile, clientCertificate: clientCertFile, clientKey: clientKeyFile } = proxy.files
+    await using client = new LockClient({ endpoints: [`${proxy.url}/more`], caFile, clientCertFile, clientKeyFile })
+    await t.rejects(client.revoke('a'), /path prefix \/locks\/more/)
+  },
+)

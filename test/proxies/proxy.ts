@@ -124,6 +124,7 @@ export async function startProxy(t: Pick<Test, 'teardown'>, name: ProxyName, ups
   const variables = {
     HOLDFAST_ENDPOINTS: url,
     HOLDFAST_CA_FILE: files.ca,
+    HOLDFAST_PRESENT_CLIENT_CERT: 'true',
     HOLDFAST_CLIENT_CERT_FILE: files.clientCertificate,
     HOLDFAST_CLIENT_KEY_FILE: files.clientKey,
   }

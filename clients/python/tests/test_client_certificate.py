@@ -54,14 +54,19 @@ def test_a_context_is_discarded_if_a_file_changes_while_it_is_loaded(pair, monke
         files.context()
 
 
-def test_the_variable_alone_names_the_certificate(monkeypatch):
+@pytest.mark.parametrize(("on", "off"), [("True", "FALSE"), ("yes", "no"), ("1", "0")])
+def test_the_opt_in_has_the_spellings_of_other_boolean_variables(monkeypatch, caplog, on, off):
     monkeypatch.setenv("HOLDFAST_CLIENT_CERT_FILE", "missing.pem")
+    monkeypatch.setenv("HOLDFAST_PRESENT_CLIENT_CERT", on)
     with pytest.raises(ValueError, match="cannot read"):
         holdfast.Client("https://127.0.0.1:1")
+    monkeypatch.setenv("HOLDFAST_PRESENT_CLIENT_CERT", off)
+    holdfast.Client("https://127.0.0.1:1")
+    assert caplog.text == ""
 
 
-def test_a_demand_for_a_certificate_names_its_variable(serve, clock):
+def test_a_demand_for_a_certificate_names_the_opt_in(serve, clock):
     gateway = serve(lambda request: request.respond(400, b"No required SSL certificate was sent"))
     client = holdfast.Client(gateway.url, timeout=0)
-    with client, pytest.raises(holdfast.Unavailable, match="HOLDFAST_CLIENT_CERT_FILE"):
+    with client, pytest.raises(holdfast.Unavailable, match="HOLDFAST_PRESENT_CLIENT_CERT"):
         client.leader("a")

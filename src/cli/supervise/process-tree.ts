@@ -14,6 +14,7 @@
 // With `hidepid`, /proc omits live processes, so absence from it proves nothing. A process that is known to belong to the
 // command remains a member until the kernel says that its pid is unused, and so does the command's own process group.
 // The main process is known from the start, and other hidden processes are found as the children of visible ones.
+import { switchOf } from '../../base/switches.ts'
 import { hiddenProcess, ProcFs } from './procfs.ts'
 import type { Placement, Process } from './procfs.ts'
 
@@ -406,13 +407,9 @@ export function sendSignal(target: number, signal: NodeJS.Signals | 0): boolean 
  * Returns the environment for child processes, without the access key: they need no permission to acquire other locks.
  */
 export function environmentWithoutKey(): NodeJS.ProcessEnv {
-  const secrets = [
-    'HOLDFAST_KEY',
-    'HOLDFAST_KEY_FILE',
-    'HOLDFAST_HEADERS',
-    'HOLDFAST_HEADERS_FILE',
-    'HOLDFAST_CLIENT_CERT_FILE',
-    'HOLDFAST_CLIENT_KEY_FILE',
-  ]
+  const secrets = ['HOLDFAST_KEY', 'HOLDFAST_KEY_FILE', 'HOLDFAST_HEADERS', 'HOLDFAST_HEADERS_FILE']
+  // Without the opt-in, these variables may be the command's own.
+  if (switchOf(process.env['HOLDFAST_PRESENT_CLIENT_CERT']) === true)
+    secrets.push('HOLDFAST_CLIENT_CERT_FILE', 'HOLDFAST_CLIENT_KEY_FILE')
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !secrets.includes(name)))
 }

@@ -10,7 +10,9 @@ export interface Target {
 
 const leadIn = '; a proxy or gateway '
 
-export const certificateAdvice = `${leadIn}may require a valid client certificate: check HOLDFAST_CLIENT_CERT_FILE`
+export const certificateAdvice =
+  `${leadIn}may require a valid client certificate: ` +
+  'check HOLDFAST_CLIENT_CERT_FILE, which is ignored unless HOLDFAST_PRESENT_CLIENT_CERT is true'
 
 /** Whether the peer has sent one of the TLS alerts with which servers reject a missing or invalid client certificate. */
 export function isCertificateAlert({ message }: Error): boolean {

@@ -2,6 +2,7 @@
 // while the process runs, as Kubernetes does with tokens, so each thread rereads them itself. No message contains a secret.
 import type { ConnectionOptions } from 'node:tls'
 import { monotonicMs } from '../../base/real-timers.ts'
+import { switchOf } from '../../base/switches.ts'
 import { parseEndpoint } from './endpoint-list.ts'
 import { invalid } from './errors.ts'
 import { checkHeadersOption, parseHeaderText } from './extra-headers.ts'
@@ -220,12 +221,9 @@ function parseKey([source]: Sources): string {
   return key
 }
 
-/** A certificate that was explicitly turned off must not be presented silently. */
-function rejectRemovedSwitch(variables: Variables): void {
-  const name = 'HOLDFAST_PRESENT_CLIENT_CERT'
-  if (['false', 'no', '0'].includes(variables[name]?.trim().toLowerCase() ?? ''))
-    throw invalid(name, 'is no longer supported. To present no certificate, unset HOLDFAST_CLIENT_CERT_FILE')
-}
+const missingOptIn =
+  'HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE are ignored: ' +
+  'set HOLDFAST_PRESENT_CLIENT_CERT to true to use them, or to false to silence this warning'
 
 function clientCertificateSources(
   options: CredentialOptions,
@@ -235,6 +233,12 @@ function clientCertificateSources(
   const [certificate, key] = hasOption
     ? [given('clientCertFile', options.clientCertFile), given('clientKeyFile', options.clientKeyFile)]
     : [variable(variables, 'HOLDFAST_CLIENT_CERT_FILE'), variable(variables, 'HOLDFAST_CLIENT_KEY_FILE')]
+  // The variables need an opt-in, because they may be meant for another program.
+  const optIn = switchOf(variables['HOLDFAST_PRESENT_CLIENT_CERT'])
+  if (!hasOption && optIn !== true) {
+    const shouldWarn = (certificate !== null || key !== null) && optIn === null
+    return { clientCertificate: null, ...(shouldWarn && { warning: missingOptIn }) }
+  }
   const withoutEffect = ({ name }: Setting, reason: string): { clientCertificate: null; warning: string } => {
     const problem = invalid(name, `has no effect, because ${reason}`)
     if (hasOption) throw problem
@@ -246,7 +250,6 @@ function clientCertificateSources(
   }
   if (!options.endpoints.some((endpoint) => endpoint.startsWith('https:')))
     return withoutEffect(certificate, 'no endpoint starts with https://')
-  if (!hasOption) rejectRemovedSwitch(variables)
   const source = fileSource(certificate.name, certificate.value)
   if (key === null) return { clientCertificate: [source] }
   // The path may be a misplaced key in base64.

@@ -47,7 +47,7 @@ export interface ClientOptions extends HoldingOptions {
   readonly caFile?: string | undefined
   /**
    * A PEM file with a client certificate for a gateway, followed by its intermediate CAs. It is reloaded when it
-   * changes. Default: HOLDFAST_CLIENT_CERT_FILE.
+   * changes. Default: HOLDFAST_CLIENT_CERT_FILE, if HOLDFAST_PRESENT_CLIENT_CERT is `true`.
    */
   readonly clientCertFile?: string | undefined
   /** A PEM file with its private key, unless that is in the same file. Default: HOLDFAST_CLIENT_KEY_FILE. */

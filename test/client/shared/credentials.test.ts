@@ -74,10 +74,19 @@ t.test('a client certificate that cannot be presented is an error if it comes fr
   })
 })
 
-t.test('a demand for a client certificate names its variable', async (t) => {
-  const advice = adviceOnForeignResponse(400, 'No required SSL certificate was sent', { prefix: '', path: '/' })
-  t.match(advice, /HOLDFAST_CLIENT_CERT_FILE/)
-})
+t.test(
+  'the opt-in for a client certificate has the usual spellings, and a demand for a certificate names it',
+  async (t) => {
+    const HOLDFAST_CLIENT_CERT_FILE = join(t.testdir({ cert: '' }), 'cert')
+    const resolve = (HOLDFAST_PRESENT_CLIENT_CERT: string) =>
+      resolveCredentials({ endpoints: ['https://a:1'] }, { HOLDFAST_CLIENT_CERT_FILE, HOLDFAST_PRESENT_CLIENT_CERT })
+    for (const on of ['True', 'YES', '1']) t.not(resolve(on).clientCertificate, null, on)
+    for (const off of ['False', 'no', '0'])
+      t.strictSame([resolve(off).clientCertificate, resolve(off).warning], [null, undefined], off)
+    const advice = adviceOnForeignResponse(400, 'No required SSL certificate was sent', { prefix: '', path: '/' })
+    t.match(advice, /HOLDFAST_PRESENT_CLIENT_CERT/)
+  },
+)
 
 t.test('another thread starts with the last good value, and each new failure of a file has one warning', async (t) => {
   const keyFile = join(t.testdir({ key: createKey().key }), 'key')

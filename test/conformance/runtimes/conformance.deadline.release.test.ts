@@ -19,7 +19,10 @@ const trustStores: Readonly<Record<string, TrustStore>> = {
 }
 
 /** The cases in which the TLS library of a runtime differs from OpenSSL. docs/reference/runtimes.md lists each of them. */
-const sharedDifferences = ['explains a TLS alert that asks for a certificate']
+const sharedDifferences = [
+  'names the missing opt-in after a TLS alert',
+  'explains a TLS alert that asks for a certificate',
+]
 const differences: Readonly<Record<string, readonly string[]>> = {
   Bun: sharedDifferences,
   Deno: [...sharedDifferences, 'rejects an expired certificate'],

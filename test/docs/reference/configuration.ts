@@ -7,6 +7,7 @@ export const clientVariables = [
   ['HOLDFAST_KEY', 'key', 'An access key or a JWT.'],
   ['HOLDFAST_KEY_FILE', 'keyFile', 'A file with the access key or JWT. Set either this or `HOLDFAST_KEY`.'],
   ['HOLDFAST_CA_FILE', 'caFile', 'A PEM file with the CA certificates to trust for `https://` endpoints.'],
+  ['HOLDFAST_PRESENT_CLIENT_CERT', null, 'Clients use the next two variables only if this is `true`, `yes` or `1`.'],
   [
     'HOLDFAST_CLIENT_CERT_FILE',
     'clientCertFile',

@@ -124,7 +124,8 @@ class BaseClient(BaseLocker):
             key: An access key or JWT. Default: HOLDFAST_KEY.
             key_file: A file with the key, which may be replaced at any time. Default: HOLDFAST_KEY_FILE.
             ca_file: A PEM file with the only CAs to trust. Default: HOLDFAST_CA_FILE, or else the system's CAs.
-            client_cert_file: A PEM file with a client certificate for a gateway. Default: HOLDFAST_CLIENT_CERT_FILE.
+            client_cert_file: A PEM file with a client certificate for a gateway. Default: HOLDFAST_CLIENT_CERT_FILE,
+                if HOLDFAST_PRESENT_CLIENT_CERT is `true`.
             client_key_file: Its private key, unless that is in the same file. Default: HOLDFAST_CLIENT_KEY_FILE.
             headers: Extra HTTP headers for a gateway. Their values are never logged. Default: HOLDFAST_HEADERS.
             owner: The name under which operators see this client. Default: the host name and process ID.

@@ -10,7 +10,8 @@ from ._http import HttpResponse
 from ._settings import Endpoint
 
 _CERTIFICATE_ADVICE = (
-    "a gateway may require a valid client certificate; check client_cert_file or HOLDFAST_CLIENT_CERT_FILE"
+    "a gateway may require a valid client certificate; check client_cert_file or HOLDFAST_CLIENT_CERT_FILE, "
+    "which is ignored unless HOLDFAST_PRESENT_CLIENT_CERT is true"
 )
 _CERTIFICATE_ALERT = re.compile(r"alert (?:[a-z ]*certificate|unknown ca|handshake failure)")
 _CERTIFICATE_PAGE = re.compile(rb"(?:SSL|TLS|client) certificate", re.IGNORECASE)

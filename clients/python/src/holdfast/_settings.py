@@ -133,6 +133,21 @@ def _parse_key(sources: list[Source]) -> str:
     return key
 
 
+def _certificate_variables() -> tuple[str | None, str | None]:
+    """These variables need an opt-in, because they may be meant for another program."""
+    certificate = _variable("HOLDFAST_CLIENT_CERT_FILE")
+    key = _variable("HOLDFAST_CLIENT_KEY_FILE")
+    opt_in = (_variable("HOLDFAST_PRESENT_CLIENT_CERT") or "").lower()
+    if opt_in in ("true", "yes", "1"):
+        return certificate, key
+    if (certificate or key) and opt_in not in ("false", "no", "0"):
+        logger.warning(
+            "HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE are ignored: "
+            "set HOLDFAST_PRESENT_CLIENT_CERT to true to use them, or to false to silence this warning"
+        )
+    return None, None
+
+
 def _open_client_certificate(
     endpoints: list[Endpoint], certificate: FilePath | None, key: FilePath | None
 ) -> list[Source]:
@@ -140,8 +155,7 @@ def _open_client_certificate(
     key_option = "client_key_file (HOLDFAST_CLIENT_KEY_FILE)"
     has_option = certificate is not None or key is not None
     if not has_option:
-        certificate = _variable("HOLDFAST_CLIENT_CERT_FILE")
-        key = _variable("HOLDFAST_CLIENT_KEY_FILE")
+        certificate, key = _certificate_variables()
 
     def report(problem: str) -> None:
         if has_option:
@@ -155,12 +169,6 @@ def _open_client_certificate(
     if all(endpoint.scheme == "http" for endpoint in endpoints):
         report(f"{certificate_option} has no effect, because no endpoint starts with https://")
         return []
-    # A certificate that was explicitly turned off must not be presented silently.
-    if not has_option and (_variable("HOLDFAST_PRESENT_CLIENT_CERT") or "").lower() in ("false", "no", "0"):
-        raise ValueError(
-            "HOLDFAST_PRESENT_CLIENT_CERT is no longer supported: "
-            "to present no certificate, unset HOLDFAST_CLIENT_CERT_FILE"
-        )
     sources = [Source.open(certificate_option, certificate)]
     if key:
         # The path may be a misplaced key in base64.

@@ -20,6 +20,8 @@ const variableOf = (name: FileName): RegExp => new RegExp(`HOLDFAST_${name}_FILE
 const byVariable = Object.fromEntries(fileNames.map((name) => [variableOf(name).source, name]))
 const firstHalf = (text: string): string => text.slice(0, text.length / 2)
 const withoutOneLine = (pem: string): string => pem.split('\n').toSpliced(2, 1).join('\n')
+const byName = (names: readonly string[]): Record<string, string> =>
+  Object.fromEntries(names.map((name) => [name, name]))
 
 /** Makes a case for each entry. */
 function each<Value>(title: string, values: Readonly<Record<string, Value>>, caseOf: (value: Value) => Case): Cases {
@@ -297,16 +299,47 @@ const clientCertificates: Cases = {
     scene.useClientCertificate({ ...clients.first, certificate: '' })
     await scene.fails(variableOf('CLIENT_CERT'), /PEM/)
   },
-  async 'does not start with a certificate that the removed switch forbids'(scene, { clients }) {
-    scene.variables['HOLDFAST_PRESENT_CLIENT_CERT'] = 'False'
-    scene.useClientCertificate(clients.first)
-    await rejectsGateway(scene, /HOLDFAST_PRESENT_CLIENT_CERT/)
-  },
-  async 'presents a certificate that the removed switch allows'(scene, { clients }) {
-    scene.variables['HOLDFAST_PRESENT_CLIENT_CERT'] = 'true'
-    scene.useClientCertificate(clients.first)
+  // An application for 0.8.0 or earlier may have variables of these names, for example for a TLS proxy beside it.
+  async 'presents no certificate without the opt-in, and warns'(scene, { clients }) {
+    scene.variables['HOLDFAST_CLIENT_CERT_FILE'] = scene.save(clients.first.certificate + clients.first.key)
     await scene.keepsLock()
+    await scene.warnsOnce(variableOf('CLIENT_CERT'), /HOLDFAST_PRESENT_CLIENT_CERT/)
   },
+  async 'reads no file if the opt-in is misspelled, and warns'(scene) {
+    scene.variables['HOLDFAST_PRESENT_CLIENT_CERT'] = 'ture'
+    scene.variables['HOLDFAST_CLIENT_CERT_FILE'] = scene.pathOf('CLIENT_CERT')
+    await scene.keepsLock()
+    await scene.warnsOnce(variableOf('CLIENT_CERT'), /HOLDFAST_PRESENT_CLIENT_CERT/)
+  },
+  ...each(
+    'presents its certificate if the opt-in is',
+    byName(['True', 'yes', '1']),
+    (optIn) =>
+      async (scene, { clients }) => {
+        scene.variables['HOLDFAST_PRESENT_CLIENT_CERT'] = optIn
+        scene.useClientCertificate(clients.first)
+        await scene.keepsLock()
+      },
+  ),
+  ...each('does not warn if the opt-in is', byName(['false', 'NO', '0']), (optIn) => async (scene) => {
+    scene.variables['HOLDFAST_PRESENT_CLIENT_CERT'] = optIn
+    scene.write('CLIENT_CERT', 'not PEM')
+    await scene.keepsLock()
+    assert.doesNotMatch(scene.log, /CLIENT_CERT/)
+  }),
+  ...each(
+    'names the missing opt-in after',
+    { 'a response': false, 'a TLS alert': true },
+    (sendsAlert) =>
+      async (scene, { clients }) => {
+        const gateway = await scene.addGateway({ sendsAlert })
+        gateway.clientCertificate = clients.first.certificate
+        scene.variables['HOLDFAST_ENDPOINTS'] = gateway.origin
+        scene.variables['HOLDFAST_CLIENT_CERT_FILE'] = scene.save(clients.first.certificate + clients.first.key)
+        // The CLI's message starts with its warning, which names the variable too.
+        await scene.fails(/client certificate[^]*HOLDFAST_PRESENT_CLIENT_CERT/)
+      },
+  ),
   async 'starts with only a key and no certificate, and warns'(scene, { clients }) {
     scene.write('CLIENT_KEY', clients.first.key)
     await scene.keepsLock()

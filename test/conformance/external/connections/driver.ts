@@ -13,7 +13,7 @@ const concurrency = 8
 
 /** The cases that CI runs. None of them waits for a timeout, or for more than one renewal. */
 export const shortSelection =
-  /rotation of all files|mark and CRLF|UTF-16 in HOLDFAST_KEY_FILE|commented out|last line of the first|certificate lacks a line|carriage return|grant under a changed name|node's 400 that crosses/
+  /rotation of all files|mark and CRLF|UTF-16 in HOLDFAST_KEY_FILE|commented out|last line of the first|certificate lacks a line|without the opt-in|grant under a changed name|node's 400 that crosses/
 
 export interface ConnectionSubject {
   readonly name: string

@@ -101,6 +101,7 @@ export class Scene implements Disposable {
     symlinkSync(saved, `${path}.next`)
     renameSync(`${path}.next`, path)
     this.variables[`HOLDFAST_${name}_FILE`] = path
+    if (name.startsWith('CLIENT_')) this.variables['HOLDFAST_PRESENT_CLIENT_CERT'] ??= 'true'
   }
 
   remove(name: FileName): void {

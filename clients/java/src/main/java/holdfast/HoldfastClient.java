@@ -200,7 +200,7 @@ public interface HoldfastClient extends AutoCloseable {
 
     /**
      * Presents the certificates in a PEM file to a gateway. The default is {@code
-     * HOLDFAST_CLIENT_CERT_FILE}.
+     * HOLDFAST_CLIENT_CERT_FILE}, if {@code HOLDFAST_PRESENT_CLIENT_CERT} is {@code true}.
      */
     Builder clientCertFile(Path file);
 

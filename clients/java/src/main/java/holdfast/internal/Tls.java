@@ -27,7 +27,7 @@ import org.jspecify.annotations.Nullable;
 final class Tls {
   static final String CLIENT_CERTIFICATE_ADVICE =
       "the gateway may require a valid client certificate: check clientCertFile "
-          + "(HOLDFAST_CLIENT_CERT_FILE)";
+          + "(HOLDFAST_CLIENT_CERT_FILE, which needs HOLDFAST_PRESENT_CLIENT_CERT=true)";
 
   // The JDK reports these causes only as text.
   private static final Pattern WRONG_NAME =

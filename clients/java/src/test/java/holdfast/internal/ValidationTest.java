@@ -60,27 +60,41 @@ class ValidationTest {
         Address.parseAll(" HTTPS://A:443/Locks/;\n[::1]:7100,").toString());
   }
 
-  private static Settings withCertificate(String file) {
+  private static Settings withCertificate(String file, String optIn) {
     return new Settings(
-        Map.of("HOLDFAST_ENDPOINTS", "https://127.0.0.1", "HOLDFAST_CLIENT_CERT_FILE", file));
+        Map.of(
+            "HOLDFAST_ENDPOINTS",
+            "https://127.0.0.1",
+            "HOLDFAST_CLIENT_CERT_FILE",
+            file,
+            "HOLDFAST_PRESENT_CLIENT_CERT",
+            optIn));
   }
 
   @Test
-  void variableAloneNamesTheClientCertificate() {
-    assertRejected("no such file", withCertificate("missing.pem")::build);
+  void optInForAClientCertificateHasTheUsualSpellings() {
+    for (String on : List.of("TRUE", "yes", "1")) {
+      assertRejected("no such file", withCertificate("missing.pem", on)::build);
+    }
+    try (var log = new LogCapture()) {
+      for (String off : List.of("False", "no", "0", "ture")) {
+        withCertificate("missing.pem", off).build().close();
+      }
+      assertEquals(1, log.count("are ignored"));
+    }
   }
 
   @Test
-  void demandForACertificateNamesItsVariable() {
+  void demandForACertificateNamesTheOptIn() {
     var alert = new IOException("Received fatal alert: certificate_required");
-    assertTrue(Tls.explain(alert, true).contains("HOLDFAST_CLIENT_CERT_FILE"));
+    assertTrue(Tls.explain(alert, true).contains("HOLDFAST_PRESENT_CLIENT_CERT"));
   }
 
   @Test
   void keyThatIsGivenAsAFileNameIsNotQuoted() {
     for (String key :
         List.of("-----BEGIN secret", "MIIsecret", "secret".repeat(999), "0\0secret")) {
-      assertRejected("HOLDFAST_CLIENT_CERT_FILE", withCertificate(key)::build);
+      assertRejected("HOLDFAST_CLIENT_CERT_FILE", withCertificate(key, "true")::build);
     }
   }
 }
