@@ -34,13 +34,18 @@ func (w *runningWork) addIn(session *Session, locks ...*Lock) (remove func()) {
 // locks returns the locks that are still renewed for their work.
 func (w *runningWork) locks() (held []*Lock) {
 	for call := range w.calls.Range {
-		for _, lock := range call.(*runningCall).locks {
-			if lock.renewing.Err() == nil {
-				held = append(held, lock)
-			}
-		}
+		held = append(held, renewedAmong(call.(*runningCall).locks)...)
 	}
 	return held
+}
+
+func renewedAmong(locks []*Lock) (renewed []*Lock) {
+	for _, lock := range locks {
+		if lock.renewing.Err() == nil {
+			renewed = append(renewed, lock)
+		}
+	}
+	return renewed
 }
 
 // locksIn returns the locks, even lost ones, under which the work of a session is running.

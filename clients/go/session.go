@@ -171,7 +171,8 @@ func (s *Session) options(opts []Option) []Option {
 //
 //  1. The session's waits and the contexts of its locks end with the cause [ErrClosed].
 //  2. Close waits without a limit until the session's [Work] has returned, and renews the
-//     session meanwhile.
+//     session meanwhile. Work that has lost its lock gets only [Config.Timeout], or as
+//     long as other work runs. The session is then left to expire.
 //  3. One request releases all remaining locks, including those from [Session.Acquire].
 //     Stop using them before you call Close.
 //
@@ -190,11 +191,21 @@ func (s *Session) Close() error {
 	if s.client.work.includesCallerIn(s) {
 		return nil
 	}
-	if !isClosedWithin(s.lease.settled, slowClose) {
-		s.client.warnOfSlowWork(s.client.work.locksIn(s))
+	notice := time.AfterFunc(slowClose, func() { s.client.warnOfSlowWork(renewedAmong(s.client.work.locksIn(s))) })
+	defer notice.Stop()
+	for !isClosedWithin(s.lease.settled, s.client.timeout) {
+		s.abandonLostWork()
 	}
-	<-s.lease.settled
 	return s.lease.releaseErr
+}
+
+// abandonLostWork leaves the session to expire if all its remaining work has lost its locks.
+// Closing it in the cluster would hand a revoked lock over before its deadline.
+func (s *Session) abandonLostWork() {
+	locks := s.client.work.locksIn(s)
+	if len(locks) > 0 && len(renewedAmong(locks)) == 0 {
+		s.lease.loseUnlessFinished("", "it is left to expire, because work that has lost its lock has not returned")
+	}
 }
 
 // CloseWithin is like [Session.Close], but waits for work only until the limit. The session

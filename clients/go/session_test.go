@@ -288,14 +288,45 @@ func TestCloseWithinLeavesASessionWithRunningWorkToExpire(t *testing.T) {
 	})
 }
 
+func TestClosingASessionGivesUpOnWorkThatHasLostItsLock(t *testing.T) {
+	simulateSession(t, func(t *testing.T, f *fakeSession, s *Session) {
+		_, finishTaken := startWork(t, s, "taken")
+		other, finishOther := startWork(t, s, "other")
+		f.take("taken", "revoked")
+		pass(renewalInterval)
+		closing := inBackground(s.Close)
+		pass(10 * s.client.timeout)
+		wantEqual(t, "the other work keeps its lock", other.currentLoss() == nil, true)
+		wantErr(t, finishOther(), ErrClosed)
+		pass(s.client.timeout)
+		wantEqual(t, "has returned", len(closing), 1)
+		wantEqual(t, "closed under running work", f.state().isClosed, false)
+		wantErr(t, finishTaken(), ErrLost)
+		wantErr(t, <-closing, ErrSessionLost)
+	})
+}
+
+func TestClosingASessionGivesWorkThatHasLostItsLockTimeToStop(t *testing.T) {
+	simulateSession(t, func(t *testing.T, f *fakeSession, s *Session) {
+		_, finish := startWork(t, s, "taken")
+		f.take("taken", "revoked")
+		pass(renewalInterval)
+		closing := inBackground(s.Close)
+		pass(s.client.timeout - time.Second)
+		wantErr(t, finish(), ErrLost)
+		wantErr(t, <-closing, nil)
+		wantEqual(t, "closed", f.state().isClosed, true)
+	})
+}
+
 func TestCloseWithinAlsoLimitsTheWaitForWorkThatHasLostItsLock(t *testing.T) {
 	simulateSession(t, func(t *testing.T, f *fakeSession, s *Session) {
 		acquireIn(t, s, "other")
 		_, finish := startWork(t, s, "taken")
 		f.take("taken", "revoked")
 		pass(renewalInterval)
-		closing := inBackground(func() error { return s.CloseWithin(time.Minute) })
-		pass(time.Minute)
+		closing := inBackground(func() error { return s.CloseWithin(time.Second) })
+		pass(time.Second)
 		wantErr(t, s.Err(), ErrClosed)
 		renewals := f.count("renew")
 		pass(time.Minute)

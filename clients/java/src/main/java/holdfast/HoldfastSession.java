@@ -60,7 +60,9 @@ public interface HoldfastSession extends StopSignal, AutoCloseable {
    * <ol>
    *   <li>The session's waits fail with the code {@code closed}, and its holders are told to stop.
    *   <li>The client waits without a limit until the session's work has returned, and renews the
-   *       session meanwhile. It stops waiting if the session is lost.
+   *       session meanwhile. It stops waiting if the session is lost. Work that has lost its lock
+   *       gets only the client's timeout, or as long as other work runs. The session is then left
+   *       to expire.
    *   <li>One request releases all remaining locks, including each {@link HeldLock}. Stop using
    *       them before you close the session. During an outage, this step continues in the
    *       background after the client's timeout.

@@ -46,6 +46,10 @@ final class RunningWork {
         .toList();
   }
 
+  static List<Lease> renewedAmong(List<Lease> leases) {
+    return leases.stream().filter(lease -> !lease.end.isCanceled()).toList();
+  }
+
   /** Waits until the work has returned or has lost its locks, or until the limit fires. */
   void await(Predicate<Thread> isSelected, Cancellation limit) {
     for (Lease lease : leases(isSelected)) {
@@ -61,7 +65,7 @@ final class RunningWork {
   }
 
   Registration warnIfSlowIn(Cancellation scope) {
-    return loop.schedule(SLOW_MS, () -> warnOf(leasesIn(scope)));
+    return loop.schedule(SLOW_MS, () -> warnOf(renewedAmong(leasesIn(scope))));
   }
 
   private void warnOf(List<Lease> leases) {

@@ -234,7 +234,10 @@ final class SessionKeeper implements Renewer.Subject {
       return false;
     }
     try (var notice = engine.work.warnIfSlowIn(signal.stop)) {
-      Waits.uninterruptibly(() -> lease.end.sleep(Waits.FOREVER_MS));
+      while (!lease.end.isCanceled()) {
+        Waits.uninterruptibly(() -> lease.end.sleep(engine.timeoutMs));
+        abandonLostWork();
+      }
     }
     if (loss() != null) {
       return false;
@@ -245,6 +248,14 @@ final class SessionKeeper implements Renewer.Subject {
               .formatted(id));
     }
     return closed.getNow(false);
+  }
+
+  /** Closing the session in the cluster would hand a revoked lock over before its deadline. */
+  private void abandonLostWork() {
+    List<Lease> leases = engine.work.leasesIn(signal.stop);
+    if (!leases.isEmpty() && RunningWork.renewedAmong(leases).isEmpty()) {
+      lease.lose("", "it is left to expire, because work that has lost its lock has not returned");
+    }
   }
 
   private void stopWaitingForWork() {

@@ -270,6 +270,23 @@ class SessionTest extends NodeFixture {
   }
 
   @Test
+  void closingGivesUpOnWorkThatHasLostItsLock() throws Exception {
+    try (var impatient = settings().timeout(Duration.ofSeconds(5)).build()) {
+      keeper = SessionKeeper.open(((DefaultClient) impatient).engine(), HOUR);
+      session = new DefaultSession(keeper);
+      var batch = new Batch();
+      Future<?> work = start(batch, name);
+      node.post(batch.started.take(), "revoke", new Json());
+      renew();
+      batch.interrupted.get();
+      assertThrows(SessionLostException.class, session::close);
+      assertEquals(1, node.holders(name).size());
+      batch.finished.complete(null);
+      failureOf(LockLostException.class, work);
+    }
+  }
+
+  @Test
   void limitLeavesASessionWithRunningWorkToExpire() throws Exception {
     var batch = new Batch();
     Future<?> work = start(batch, name);
