@@ -68,6 +68,8 @@ t.test("the README's commands work in the package, or say that they need a clone
   t.match(npm('run', 'example', 'split-brain'), 'Only the majority granted a lock')
   t.throws(() => npm('run', 'example', 'redis-failover'), { message: /needs a clone/ })
   t.throws(() => npm('test', '--', 'partitions'), { message: /needs a clone/ })
+  for (const script of ['build', 'sim', 'bench', 'lint', 'set-version'])
+    t.throws(() => npm('run', script), { message: /needs a clone/ }, script)
 })
 
 t.test('a node serves /docs to a browser and runs Lua, without the packages that their files come from', async (t) => {
