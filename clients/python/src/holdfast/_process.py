@@ -31,6 +31,7 @@ class Process:
         self._blocks_by_holder: weakref.WeakKeyDictionary[object, weakref.WeakSet[Request]] = (
             weakref.WeakKeyDictionary()
         )
+        self._latest_schedulers: weakref.WeakValueDictionary[str, Scheduler] = weakref.WeakValueDictionary()
         self._cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
 
     def activities(self) -> list[Activity]:
@@ -46,8 +47,9 @@ class Process:
 
     def live_scheduler(self, job: str) -> Scheduler | None:
         """Returns the scheduler of the job that has not been told to stop."""
-        schedulers = (each for each in self.activities() if isinstance(each, Scheduler))
-        return next((each for each in schedulers if each.name == job and not each.is_stopping()), None)
+        with self._mutex:
+            scheduler = self._latest_schedulers.get(job)
+        return None if scheduler is None or scheduler.is_stopping() else scheduler
 
     def start(self, activity: Activity) -> None:
         rejected_from = ClientState.DRAINING if activity.is_continuous else ClientState.STOPPING
@@ -55,11 +57,8 @@ class Process:
             if self.state >= rejected_from or is_too_late():
                 activity.close()
                 raise ClientClosed
-            if isinstance(activity, Scheduler) and self.live_scheduler(activity.name) is not None:
-                raise ValueError(
-                    f"this client already has a schedule of job {activity.name!r}. "
-                    "Give each task its own job name, or stop the other schedule first"
-                )
+            if isinstance(activity, Scheduler):
+                self._add_scheduler(activity)
             self._activities.add(activity)
             if isinstance(activity, Request) and activity.holder is not None:
                 self._blocks_by_holder.setdefault(activity.holder, weakref.WeakSet()).add(activity)
@@ -88,3 +87,11 @@ class Process:
             cancellation.cancel()
         close_all(self.activities())
         self._threads.close()
+
+    def _add_scheduler(self, scheduler: Scheduler) -> None:
+        if self.live_scheduler(scheduler.name) is not None:
+            raise ValueError(
+                f"this client already has a schedule of job {scheduler.name!r}. "
+                "Give each task its own job name, or stop the other schedule first"
+            )
+        self._latest_schedulers[scheduler.name] = scheduler
