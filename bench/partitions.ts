@@ -3,12 +3,12 @@
 // cluster and client library. A heartbeat worker makes the calls of the Python, Go and Java clients, whose plans the
 // nodes compute.
 import { once } from 'node:events'
+import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Static } from 'typebox'
 import type { Heartbeat } from '../src/api/workers.ts'
 import type * as clientLibrary from '../src/client/index.ts'
 import { seconds } from './acquire-release.ts'
-import { compiledFile } from './builds.ts'
 import type { Build } from './builds.ts'
 import { BenchCluster, cpuSecondsOf } from './cluster.ts'
 import { Connection } from './connection.ts'
@@ -55,7 +55,8 @@ export async function measurePartitions({ builds, rounds, isWanted }: Settings, 
   const deployments: Deployment[] = []
   try {
     for (const build of builds) {
-      const library = await import(pathToFileURL(compiledFile(build, 'client/index.js')).href)
+      // Users import the bundle. From separate modules, the renewal threads of 40 clients would need 2 s more to start.
+      const library = await import(pathToFileURL(join(build.directory, 'build/bundled/lib/client.mjs')).href)
       deployments.push({ build, library, cluster: await BenchCluster.start(3, { build }) })
     }
     for (const load of loads.filter((each) => isWanted(nameOf(each))))
