@@ -16,6 +16,7 @@ export const clientDependencies = [
   'base/run-names.js',
   'base/schedule-expression.js',
   'base/thread-source.js',
+  'base/switches.js',
   'base/timeouts.js',
   'base/key-material.js',
   'base/line-reader.js',
