@@ -350,6 +350,8 @@ t.test('runs with keep are never evicted, and new ones are rejected before they 
 t.test('a run that has a standby is not evicted, so its attempts are not reset', async (t) => {
   const table = newTable({ historyKiB: 16 })
   table.fail(table.hold({ once, retryMs: 1_000 }).token)
+  // A job's latest run is never evicted anyway.
+  table.release(table.hold({ once: 'latest' }).token)
   const standby = table.acquire(waiting)
   resize(table, 0)
   table.at(1_000)
