@@ -20,7 +20,7 @@ import { runsNamedMax } from '../../scheduling/jobs/gaps.ts'
 import { announcedAt } from '../../scheduling/jobs/history.ts'
 import type { History } from '../../scheduling/jobs/history.ts'
 import { describeMissed } from '../../scheduling/jobs/missed-runs.ts'
-import { jitterOf } from '../../scheduling/jobs/periods.ts'
+import { jitterOf, latestTime } from '../../scheduling/jobs/periods.ts'
 import type { Plan } from '../../scheduling/jobs/plan.ts'
 import { describeWarning } from '../../scheduling/jobs/warnings.ts'
 import { isNameMismatch } from '../calls/name-check.ts'
@@ -129,6 +129,8 @@ export class RunningSchedule implements Schedule {
     const zoned = inTimeZone(when, options.timeZone)
     const scheduling = RunningSchedule.#schedulingOf(context)
     const next = timetableOf(zoned, Math.max(0, startedAt - Math.ceil(catchUpMs ?? 0)), scheduling.timetables)
+    // The loop starts by asking about the past, and a function that fails there must be rejected at once.
+    if (typeof when === 'function') latestTime(next, startedAt)
     const timetable = (after: number): number | null => this.#precomputed.get(after) ?? next(after)
     const startOf = (planned: number): number => planned + jitterOf(timetable, name, { planned, jitterMs })
     this.#plan = {

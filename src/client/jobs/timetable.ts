@@ -3,7 +3,6 @@ import { isSameExpression } from '../../base/schedule-expression.ts'
 import type { ScheduleExpression } from '../../base/schedule-expression.ts'
 import { parseCron } from '../../scheduling/jobs/cron.ts'
 import type { CronChecks } from '../../scheduling/jobs/cron.ts'
-import { latestTime } from '../../scheduling/jobs/periods.ts'
 import { announceable } from '../../scheduling/jobs/plan.ts'
 import { cached, runNameOf, whyUnusable } from '../../scheduling/jobs/timetable.ts'
 import type { Timetable } from '../../scheduling/jobs/timetable.ts'
@@ -33,14 +32,9 @@ export function inTimeZone(when: When, timeZone: string | undefined): When {
 
 /** Throws `invalid_option` if `when` is malformed, never fires after `from`, or fires too often. */
 export function timetableOf(when: When, from: number, shared = new SharedTimetables()): Timetable {
-  if (typeof when !== 'function') {
-    const expression = expressionIn(when)
-    return usable(shared.of(expression), { from, cron: expression.cron })
-  }
-  const next = usable(cached(ofFunction(when)), { from, cron: null })
-  // A scheduler also asks about the past, and a function that fails there must be rejected at once.
-  latestTime(next, from)
-  return next
+  if (typeof when === 'function') return usable(cached(ofFunction(when)), { from, cron: null })
+  const expression = expressionIn(when)
+  return usable(shared.of(expression), { from, cron: expression.cron })
 }
 
 function usable(next: Timetable, source: { from: number; cron: string | null }): Timetable {

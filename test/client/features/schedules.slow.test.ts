@@ -51,6 +51,20 @@ t.test('all of many schedules start while virtual time stands still', async (t) 
   t.equal(begun, 35)
 })
 
+t.test('a function must know the last time before now, but none before its catch-up', async (t) => {
+  await using own = await TestCluster.start({ time: 'virtual', nodes: 1 })
+  own.setDate('2026-12-24T12:30:00Z')
+  const client = own.client()
+  const hourMs = 3_600_000
+  const hourlySince = (first: string) => (after: Date) => {
+    if (after < new Date(first)) throw new RangeError('the calendar begins later')
+    return new Date((Math.floor(after.getTime() / hourMs) + 1) * hourMs)
+  }
+  t.throws(() => client.schedule('job', hourlySince('2026-12-24T12:30:00Z'), () => {}), RangeError)
+  const schedule = client.schedule('job', hourlySince('2026-12-23T12:30:00Z'), { catchUpMs: 24 * hourMs }, () => {})
+  t.same(schedule.next, new Date('2026-12-24T13:00:00Z'))
+})
+
 t.test('another machine takes over from one that stops in the middle of a run', async (t) => {
   const { begun, errors, start } = jobOf(t)
   const { work, finish } = slowWork()

@@ -115,7 +115,6 @@ t.test('a shared timetable is checked again for each schedule', async (t) => {
 })
 
 t.test('a schedule that is malformed, or fires never or constantly, is rejected with the cause', async (t) => {
-  const onlyFromNow = (after: Date) => (after.getTime() < 18e11 ? undefined : fullHours(after))
   const wrong: Readonly<Record<string, readonly unknown[]>> = {
     'never fires': ['0 0 30 2 *', '0 0 0 1 1 * 2020', () => null],
     'fires constantly': [
@@ -135,13 +134,7 @@ t.test('a schedule that is malformed, or fires never or constantly, is rejected 
     ],
     'the name of a time zone': ['Berlin', '', undefined].map((timeZone) => ({ cron: '@daily', timeZone })),
     'or a function': [undefined, null, 60_000, new Date(), {}],
-    'returns null or a Date later': [
-      (after: Date) => after,
-      () => {},
-      () => new Date(NaN),
-      async () => null,
-      onlyFromNow,
-    ],
+    'returns null or a Date later': [(after: Date) => after, () => {}, () => new Date(NaN), async () => null],
     'fixed times': [(after: Date) => new Date(+after + hour)],
   }
   for (const [cause, plans] of Object.entries(wrong)) {
