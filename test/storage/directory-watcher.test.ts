@@ -202,13 +202,24 @@ void t.test('a write-ahead log that has only the batches of a replayed journal i
 
 void t.test('a write-ahead log that began while the directory could not be listed is repaired too', async (t) => {
   let canList = true
+  const listings = new EventEmitter()
   const observer = {
     get otherFiles() {
+      listings.emit('listing')
       if (canList) return []
       throw new Error('EMFILE: too many open files')
     },
+    pollMs: 50,
     deleted: (finding: string) => t.fail(finding),
     warn: () => {},
+  }
+  // The timer of the watcher does not keep the process alive.
+  const alive = setInterval(() => {}, 1000)
+  t.teardown(() => clearInterval(alive))
+  /** Polls do not overlap, so the first has ended when the second begins. */
+  const awaitPoll = async () => {
+    await once(listings, 'listing')
+    await once(listings, 'listing')
   }
   const { directory, store: first } = await journaledLog(t, 3)
   await first.close()
@@ -220,9 +231,11 @@ void t.test('a write-ahead log that began while the directory could not be liste
   t.not(newest(directory, '.log'), oldLog)
   canList = true
   await append(store, { from: 6, to: 6 })
-  truncateSync(newest(directory, '.log'))
-  await closeWithoutDraining(t, store)
-  t.equal(await lastIndexIn(directory), 6)
+  const log = newest(directory, '.log')
+  truncateSync(log)
+  await awaitPoll()
+  t.not(newest(directory, '.log'), log, 'LevelDB has written its content to a table')
+  await store.close()
 })
 
 const journalLosses: Record<string, (journal: string) => void> = {
