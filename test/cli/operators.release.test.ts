@@ -167,7 +167,7 @@ t.test(
     rmSync(node.directory, { recursive: true })
     node.start({ 'no-bootstrap': 'true' })
     await node.exited()
-    const args = /holdfast (replace(?:-disk)? n3 \w+)/.exec(node.log)?.[1]?.split(' ') ?? []
+    const args = /holdfast (replace-disk n3 \w+)/.exec(node.log)?.[1]?.split(' ') ?? []
     t.match(await holdfast(t, args, here), { code: 0, out: /start it again/ })
     node.start({ 'no-bootstrap': 'true', 'disk-low-bytes': String(1024 ** 5), 'memory-bytes': String(8 * 2 ** 20) })
     for (const each of cluster.nodes)
@@ -198,7 +198,7 @@ t.test('without a quorum, commands report that and say that nothing was done', a
   await Promise.all(cluster.nodes.map((node) => node.kill()))
   const alone = cluster.node('n1')
   alone.start()
-  await until('it has loaded its data', async () => alone.log.split('member of cluster').length > 2)
+  await until('it has started', async () => alone.log.split('member of cluster').length > 2)
   const run = (...args: string[]) => holdfast(t, args, here)
   const runBriefly = (...args: string[]) => run(...args, '--timeout', '3s')
   const [status, backup, ...changes] = await Promise.all([
@@ -210,7 +210,7 @@ t.test('without a quorum, commands report that and say that nothing was done', a
   ])
   t.match(status, {
     code: 115,
-    err: /^holdfast: the cluster has no leader with a quorum. Start the nodes that are down\n$/,
+    err: /^holdfast: n1 has not loaded its data yet.*\nholdfast: the cluster has no leader with a quorum. Start the nodes that are down\n$/,
   })
   t.match(backup, { code: 115, err: /--stale/ })
   for (const change of changes)

@@ -25,7 +25,7 @@ const waits = (command: RunningProcess): boolean => command.err.includes('waitin
 t.test('a node cannot start between the stop and the deletion of a wipe', async (t) => {
   const { folder, httpBase, pids, begin } = await startOneNode(t)
   writeFileSync(join(folder, 'n2.pid'), '')
-  const slowNode = await lockFile(join(folder, 'n2.lock'))
+  await using slowNode = await lockFile(join(folder, 'n2.lock'))
   const wipe = begin('wipe')
   await until('wipe has stopped n1', async () => pids()[0] === null)
   const start = begin('start', '1')
@@ -40,7 +40,7 @@ t.test('a node cannot start between the stop and the deletion of a wipe', async 
 t.test('a second up does not change the settings of nodes that are starting', async (t) => {
   const { folder, run, begin } = await startOneNode(t)
   await run('down')
-  const slowNode = await lockFile(join(folder, 'n1.lock'))
+  await using slowNode = await lockFile(join(folder, 'n1.lock'))
   const hasFaults = (): boolean => existsSync(join(folder, 'faults'))
   const first = begin('up', '--faults')
   await until('the first up has saved its settings', async () => hasFaults())

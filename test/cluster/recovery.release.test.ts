@@ -19,7 +19,7 @@ let oldToken = 0
 
 t.test('a data directory is backed up only while its node is stopped', async (t) => {
   const run = tokenIn(await acquire(survivor.url, 'job', { once: 'a' }))
-  await callCluster(lockUrl(survivor.url, 'job', 'release'), { body: { token: run } })
+  await callCluster(lockUrl(survivor.url, 'job', 'release'), { body: { token: run, outcome: 'done' } })
   oldToken = tokenIn(await acquire(survivor.url, 'payments', { ttlMs: 3_600_000, lockDelayMs: 600_000 }))
   const backUp = () => holdfast(t, ['backup', '--data', survivor.directory, restore])
   t.match(await backUp(), { code: 118, err: /is in use/ })

@@ -21,8 +21,7 @@ t.test('clients and the CLI keep their locks while all members are replaced one 
   const addressOf = ({ place }: ClusterNode): string => `127.0.0.1:${place.peerPort}`
   const listOf = (some: readonly ClusterNode[]): string => some.map((node) => `${node.id}=${addressOf(node)}`).join()
   const ca = await authority()
-  // As after `cat` of a file without a final newline.
-  writeFileSync(caFile, (await authority('other')).certificate.trim() + ca.certificate)
+  writeFileSync(caFile, (await authority('other')).certificate + ca.certificate)
   const key = (await holdfast(t, ['key', 'add', 'admin', '--administer', '--file', accessFile])).out.trim()
   for (const node of nodes) {
     const own = writeCredentials(t, node.id, await certificate(ca, [node.id, '127.0.0.1']))

@@ -17,9 +17,6 @@ interface Line {
   readonly token: number
 }
 
-/** The workers do not drain, so each warns of the run that it leaves. Node.js adds the second line. */
-const onlyRepeatWarning = /^\(node:\d+\) HoldfastWarning: run \S+ of job report is not done .*\n\(Use .*\n$/
-
 const endpoints = (await ProcessCluster.start(t, 3)).nodes.map(({ url }) => url)
 const dueAt = Date.now()
 const all: RunningProcess[] = []
@@ -76,7 +73,7 @@ t.test('replacing every worker moves the fewest partitions, overlaps no work and
     const before = partitionStarts()
     const share = shareOf(leaving)
     leaving.signal('SIGTERM')
-    t.match(await leaving.ended, { code: 0, err: onlyRepeatWarning })
+    t.match(await leaving.ended, { code: 0, err: '' })
     workers = workers.filter((worker) => worker !== leaving)
     await balanced(workers)
     t.equal(partitionStarts() - before, share, 'only the partitions of the stopped worker move')
