@@ -31,9 +31,10 @@ t.test('the Python recipe ships it for a later holder, and then rejects an earli
   const program = `${page.next('guarded_eval')}
 import redis, sys, types
 ship(redis.Redis(host="127.0.0.1", port=${server.port}), types.SimpleNamespace(name="orders", token=int(sys.argv[1])))`
-  await run([pythonWithDrivers, '-c', program, '1034'])
+  const ship = (token: number) => run([pythonWithDrivers, '-c', program, String(token)])
+  await ship(Number.MAX_SAFE_INTEGER)
   t.equal(await redis.get(`${tag}:state`), 'shipped')
-  await t.rejects(run([pythonWithDrivers, '-c', program, '1033']), /LK412/)
+  await t.rejects(ship(Number.MAX_SAFE_INTEGER - 1), /LK412/)
 })
 
 t.test('the server accepts the settings', async (t) => {
