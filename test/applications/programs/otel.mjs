@@ -110,7 +110,10 @@ test('a loss is counted with its cause, in a series that starts at 0', async (t)
 test('HTTP instrumentation traces the reads of a running span, but no probes and no polls of a scheduler', async (t) => {
   instrument(t)
   const http = new HttpInstrumentation()
-  t.after(() => http.disable())
+  t.after(() => {
+    http.disable()
+    syncBuiltinESMExports()
+  })
   // The instrumentation patches a module when it is next required.
   createRequire(import.meta.url)('node:https')
   syncBuiltinESMExports()
