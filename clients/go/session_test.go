@@ -279,6 +279,7 @@ func TestCloseWithinLeavesASessionWithRunningWorkToExpire(t *testing.T) {
 	simulateSession(t, func(t *testing.T, f *fakeSession, s *Session) {
 		lock, finish := startWork(t, s, "work")
 		wantErr(t, s.CloseWithin(time.Minute), ErrSessionLost)
+		synctest.Wait() // A renewal is due at the same instant as the limit.
 		renewals := f.count("renew")
 		pass(time.Minute)
 		wantEqual(t, "renewals", f.count("renew"), renewals)
