@@ -165,7 +165,12 @@ t.test('each host has only its own keys, and only the service that needs a key c
   for (const [position, name] of nodes.entries()) t.equal(await keysOn(name), `n${position + 1}.key root:holdfast 640`)
   t.equal(await keysOn('ops.example'), 'backup.key holdfast:root 600\nprometheus.key prometheus:root 600')
   t.equal(await keysOn('app.example'), 'billing.key app:root 600')
-  t.equal(await workstation(`find . -mindepth 1 -perm /077 ! -name '*.deb'`), '')
+  const secrets = await workstation(`grep -rlE 'PRIVATE KEY|^hf_' --exclude='*.deb' * | sort | xargs stat -c '%n %a'`)
+  const owners = ['admin', 'backup', 'billing', 'prometheus', 'tls/ca', 'tls/n1', 'tls/n2', 'tls/n3']
+  t.same(
+    secrets.split('\n'),
+    owners.map((owner) => `${owner}.key 600`),
+  )
 })
 
 t.test('a node that has lost its data waits until its disk is replaced', async (t) => {
