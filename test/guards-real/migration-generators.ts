@@ -147,7 +147,7 @@ export const prisma8: Generator = async (t, { url }, setting) => {
         invocation: { cwd: process.cwd(), dbGiven: true },
         answerQuestions: async () => [],
       })
-      updated.assertOk()
+      if (!updated.ok) throw new Error(JSON.stringify(updated.failure))
       await client.close()`,
   }
   await runInProject(t, { files, args: ['update.mjs'], packages: postgresPackages })
