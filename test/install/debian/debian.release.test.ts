@@ -126,7 +126,7 @@ t.test('an upgrade from the latest release keeps settings and locks', async (t) 
   // Put the release's program into a copy of the package, with a version that is lower than any other.
   await hostShell(`cd '${packages}'; dpkg-deb --raw-extract holdfast_*.deb former
     rm -r former/usr/lib/holdfast/{build,node_modules,src} former/DEBIAN/md5sums
-    cp -r '${latestRelease.directory}'/{build,package.json,package-lock.json} former/usr/lib/holdfast
+    cp -r '${latestRelease.directory}'/{build,src,package.json,package-lock.json} former/usr/lib/holdfast
     (cd former/usr/lib/holdfast; npm ci --omit=dev --ignore-scripts --prefer-offline --no-audit --no-fund --loglevel=error)
     sed -i 's/^Version: .*/Version: 0-1/' former/DEBIAN/control
     echo '# The settings differ between releases.' >>former/etc/holdfast/node.conf
