@@ -135,7 +135,7 @@ t.test(
     t.same(await pods.takeDeletions(), stoppedCleanly('holdfast-2'))
 
     await applyWith('s/HOLDFAST_ACCESS_FILE/HOLDFAST_ACCES_FILE/; s/holdfast:bad/holdfast:misspelled/')
-    await logs('holdfast-2', 'serves no clients')
+    await logs('holdfast-2', 'would listen on a non-loopback address')
     await t.rejects(kubectl('rollout status statefulset/holdfast --timeout=3s'), /timed out/)
     t.match(await pods.takeDeletions(), [/^holdfast-2 /])
 
