@@ -7,7 +7,7 @@ import type { Build } from './builds.ts'
 import { inTurn } from './peers/contenders.ts'
 import { DriverProcess, holdfastLibraries, javaLibraries, nodeLibrary } from './peers/driver-process.ts'
 import type { Library } from './peers/driver-process.ts'
-import { installPrograms } from './peers/programs.ts'
+import { installProgram } from './peers/programs.ts'
 import { measureDriver } from './peers/languages.ts'
 import type { Collector, Figures } from './report.ts'
 import type { Settings } from './settings.ts'
@@ -30,7 +30,7 @@ export async function measureAccess(settings: Settings, collector: Collector): P
   for (const library of clients) {
     const loads = [1, 64].filter((callers) => settings.isWanted(nameOf(library, callers)))
     if (loads.length === 0) continue
-    for (const build of settings.builds) installPrograms(library.language, build)
+    for (const build of settings.builds) installProgram({ kind: 'driver', language: library.language }, build)
     const trials: Trial[] = []
     try {
       for (const variant of variantsOf(library, settings.builds)) trials.push(await startTrial(library, variant))

@@ -1,7 +1,7 @@
 // Runs callers of a library in a process of their own, whose source is in node/, python/, go/ or java/. The process gets
 // the library and the servers' addresses as arguments. It reads one load per line, and prints one result for each.
 import { createInterface } from 'node:readline'
-import { installPrograms, startProgram } from './programs.ts'
+import { installProgram, startProgram } from './programs.ts'
 import type { Language, ProgramOptions, ProgramProcess } from './programs.ts'
 
 export interface Library {
@@ -55,8 +55,8 @@ export const nodeLibrary: Library = {
 
 /** Installs the drivers of `libraries`. */
 export function installDrivers(): void {
-  installPrograms('Go')
-  installPrograms('Python')
+  installProgram({ kind: 'driver', language: 'Go' })
+  installProgram({ kind: 'driver', language: 'Python' })
 }
 
 export class DriverProcess implements Disposable {

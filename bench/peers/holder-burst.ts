@@ -7,7 +7,7 @@ import { startAccessCluster } from '../access-cluster.ts'
 import type { Access } from '../access-cluster.ts'
 import type { Build } from '../builds.ts'
 import type { Figures } from '../report.ts'
-import { installPrograms, startProgram } from './programs.ts'
+import { installProgram, startProgram } from './programs.ts'
 
 export interface HolderLoad {
   readonly prefix: string
@@ -22,7 +22,7 @@ const load = { locks: 500, intervalMs: 6, ttlMs: 10_000 }
 const sampleMs = 20_000
 
 export function installHolders(build: Build): void {
-  for (const language of languages) installPrograms(language, build)
+  for (const language of languages) installProgram({ kind: 'holder', language }, build)
 }
 
 export async function sampleHolderBurst(access: Access, build: Build): Promise<Figures> {

@@ -7,13 +7,13 @@ import { inTurn, replicatedContenders, Running } from './contenders.ts'
 import { DriverProcess, javaLibraries } from './driver-process.ts'
 import { contendedSamples, loads, measureDriver, nameOf } from './languages.ts'
 import type { Trial } from './languages.ts'
-import { installPrograms } from './programs.ts'
+import { installProgram } from './programs.ts'
 
 /** The warm-up of each library under each load, as a multiple of one sample. */
 const warmUpSamples = 10
 
 export async function measureJava({ rounds, loadSeconds }: Settings, collector: Collector): Promise<void> {
-  installPrograms('Java')
+  installProgram({ kind: 'driver', language: 'Java' })
   const isWanted = (name: string): boolean => javaLibraries.some(({ system }) => system === name)
   await using running = await Running.start(replicatedContenders({ builds: [thisBuild], isWanted }))
   const trials: (Trial & { readonly driver: DriverProcess })[] = []

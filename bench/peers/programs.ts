@@ -30,10 +30,10 @@ const cache = join(thisBuild.directory, 'node_modules/.cache/holdfast-bench')
 const kazooDirectory = join(cache, kazoo)
 
 /** Python needs pip, and Java needs a JDK and Maven. */
-export function installPrograms(language: Language, build: Build = thisBuild): void {
-  const output = outputOf(language, build)
+export function installProgram(program: Program, build: Build = thisBuild): void {
+  const output = outputOf(program, build)
   rmSync(output, { recursive: true, force: true })
-  switch (language) {
+  switch (program.language) {
     case 'Node.js':
       return
     case 'Python':
@@ -42,8 +42,7 @@ export function installPrograms(language: Language, build: Build = thisBuild): v
     case 'Go':
       cpSync(join(sources, 'go'), output, { recursive: true })
       run('go', ['mod', 'edit', `-replace=holdfast.invalid/holdfast=${join(build.directory, 'clients/go')}`], output)
-      run('go', ['build', '-trimpath', '-o', 'bin/driver', '.'], output)
-      run('go', ['build', '-trimpath', '-o', 'bin/holder', './holder'], output)
+      run('go', ['build', '-trimpath', '-o', 'program', program.kind === 'driver' ? '.' : './holder'], output)
       return
     case 'Java': {
       const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies'
@@ -61,7 +60,8 @@ export function startProgram(program: Program, args: readonly string[], options:
   return spawn(command, [...words, ...args], { env, stdio: ['pipe', 'pipe', 'inherit'] })
 }
 
-function commandOf({ kind, language }: Program, build: Build): readonly [string, ...string[]] {
+function commandOf(program: Program, build: Build): readonly [string, ...string[]] {
+  const { kind, language } = program
   switch (language) {
     case 'Node.js': {
       const library = pathToFileURL(compiledFile(build, 'client/index.js')).href
@@ -70,14 +70,14 @@ function commandOf({ kind, language }: Program, build: Build): readonly [string,
     case 'Python':
       return ['python3', join(sources, `python/${kind}.py`)]
     case 'Go':
-      return [join(outputOf(language, build), 'bin', kind)]
+      return [join(outputOf(program, build), 'program')]
     case 'Java':
-      return ['java', '-cp', join(outputOf(language, build), '*'), join(sources, 'java/Driver.java')]
+      return ['java', '-cp', join(outputOf(program, build), '*'), join(sources, 'java/Driver.java')]
   }
 }
 
-function outputOf(language: Language, { name }: Build): string {
-  return join(cache, name, language)
+function outputOf({ kind, language }: Program, { name }: Build): string {
+  return join(cache, name, language, kind)
 }
 
 function run(command: string, args: readonly string[], cwd = thisBuild.directory): void {

@@ -9,7 +9,7 @@ import type { Settings } from '../settings.ts'
 import { inTurn, replicatedContenders, Running } from './contenders.ts'
 import { DriverProcess } from './driver-process.ts'
 import type { DriverLoad, Library } from './driver-process.ts'
-import { installPrograms } from './programs.ts'
+import { installProgram } from './programs.ts'
 import type { Language } from './programs.ts'
 
 const libraries: readonly Library[] = [
@@ -43,7 +43,7 @@ interface Trial {
 export async function measureSessionLocks(settings: Settings, collector: Collector): Promise<void> {
   const wanted = libraries.filter((library) => settings.isWanted(nameOf(library)))
   const languages = new Set<Language>(wanted.map(({ language }) => language))
-  for (const language of languages) installPrograms(language)
+  for (const language of languages) installProgram({ kind: 'driver', language })
   const isUsed = (name: string): boolean => wanted.some(({ system }) => system === name)
   await using running = await Running.start(replicatedContenders({ builds: [thisBuild], isWanted: isUsed }))
   for (const language of languages) {
