@@ -7,7 +7,7 @@ import { BenchCluster } from './cluster.ts'
 import type { Node } from './cluster.ts'
 import { Connection } from './connection.ts'
 import { seconds } from './acquire-release.ts'
-import { measureHostLoss } from './host-loss.ts'
+import { measureHostLoss, prepareHostLoss } from './host-loss.ts'
 import { DriverProcess, holdfastLibraries, installDrivers } from './peers/driver-process.ts'
 import type { Library } from './peers/driver-process.ts'
 import type { Collector } from './report.ts'
@@ -25,6 +25,7 @@ const trialSeconds = 5
 let lastTrial = 0
 
 export async function measureFailover(settings: Settings, collector: Collector): Promise<void> {
+  prepareHostLoss(settings)
   installDrivers()
   const sample = async (load: string, measure: () => Promise<number>): Promise<void> => {
     if (!settings.isWanted(load)) return

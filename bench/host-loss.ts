@@ -5,16 +5,23 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { runInSandbox, whyNoNamespaces } from '../test/chaos/sandbox.ts'
+import { installPackages } from './peers/packages.ts'
 import type { Collector } from './report.ts'
 import type { Settings } from './settings.ts'
 
 const failure = 'Host disconnected'
 const trialSeconds = 20
 
-export async function measureHostLoss({ trials, isWanted }: Settings, collector: Collector): Promise<void> {
-  if (!isWanted(failure)) return
+/** Installs what the trials need, or throws. Call it before any measurement, so that a failure wastes none. */
+export function prepareHostLoss({ isWanted }: Settings): void {
+  if (!isWanted(failure) || whyNoNamespaces() === null) return
+  installPackages(['iproute2', 'nftables'])
   const why = whyNoNamespaces()
   if (why !== null) throw new Error(`this benchmark needs network namespaces, ip and nft: ${why}`)
+}
+
+export async function measureHostLoss({ trials, isWanted }: Settings, collector: Collector): Promise<void> {
+  if (!isWanted(failure)) return
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }))
   await collector.sample(failure, trials * trialSeconds, async () => {

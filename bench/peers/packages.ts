@@ -30,12 +30,17 @@ export function installMissing<Kind extends Contender>(contenders: readonly Kind
   const missing = new Set(
     contenders.flatMap(({ needs }) => (needs === null || isInstalled(needs) ? [] : [needs.package])),
   )
-  if (missing.size > 0) spawnSync(process.execPath, [installer, ...missing], { stdio: 'inherit' })
+  if (missing.size > 0) installPackages([...missing])
   return contenders.filter(({ name, needs }) => {
     if (needs === null || isInstalled(needs)) return true
     console.log(`${name} is left out because ${needs.file} is missing. On Debian: apt-get install ${needs.package}`)
     return false
   })
+}
+
+/** Does nothing except as root on Debian. */
+export function installPackages(names: readonly string[]): void {
+  spawnSync(process.execPath, [installer, ...names], { stdio: 'inherit' })
 }
 
 function isInstalled({ file }: { readonly file: string }): boolean {
