@@ -18,7 +18,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest]
-        node: [20, 24]
+        node: [20, 26]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 20
     steps:
@@ -38,7 +38,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # Tests create namespaces and mounts, and need an init process that reaps orphans.
       options: --privileged --init
     steps:
@@ -55,11 +55,11 @@ jobs:
       fail-fast: false
       matrix:
         part: [core, cluster, clients, faults, upgrades, integrations, install, search, mutants]
-        node: [20, 24]
+        node: [20, 26]
         # These parts would only repeat their work on a second version of Node.js.
         exclude:
-          - { part: search, node: 24 }
-          - { part: mutants, node: 24 }
+          - { part: search, node: 20 }
+          - { part: mutants, node: 20 }
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
@@ -77,7 +77,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

@@ -64,6 +64,7 @@ export const parts = [
 
 /** See test/support/run-count.ts. */
 const reducedCounts = { TEST_RUNS: 'reduced' }
+const oldestNode = nodejs(20)
 const newestNode = nodejs(26)
 const oldestPython = pythonPackages(conda('holdfast-python/3.10', 'python', ['python=3.10', 'pip']), {
   name: 'holdfast-python/venv-oldest',
@@ -157,10 +158,10 @@ export const suites = [
   },
   {
     name: 'package',
-    about: 'the tarballs in fresh projects, with npm, Yarn and pnpm, from a git URL, and on Node.js 22, 24 and 26',
+    about: 'the tarballs in fresh projects, with npm, Yarn and pnpm, from a git URL, and on Node.js 20, 22, 24 and 26',
     part: 'install',
     directory: 'package/',
-    releaseNeeds: [debian('git'), chromium, nodejs(22), nodejs(24), newestNode],
+    releaseNeeds: [debian('git'), chromium, oldestNode, nodejs(22), nodejs(24), newestNode],
     before: pack,
     usesRegistry: true,
   },
@@ -274,7 +275,6 @@ export const suites = [
     directory: 'java/',
     needs: [javaClient, debian('openssl')],
     releaseNeeds: [
-      conda('holdfast-java/17', 'java', ['openjdk=17']),
       conda('holdfast-java/25', 'gradle', ['openjdk=25', 'gradle']),
       postgresql,
       debian('nginx'),
@@ -317,7 +317,7 @@ export const suites = [
     part: 'faults',
     directory: 'conformance/external/',
     needs: [oldestPython, debian('openssl')],
-    releaseNeeds: [newestPython, newestNode, debian('nginx')],
+    releaseNeeds: [newestPython, oldestNode, newestNode, debian('nginx')],
     coverage: false,
   },
   {
@@ -443,7 +443,7 @@ export const suites = [
     hoursMax: 2,
     releaseNeeds: [
       root,
-      nodejs(24),
+      newestNode,
       debian('debootstrap'),
       debian('systemd-container', 'systemd-nspawn'),
       debian('buildah'),
@@ -471,16 +471,16 @@ export const suites = [
     env: reducedCounts,
   },
   {
-    name: 'newest-node',
-    about: 'the HTTP, TLS, peer link, Lua and client tests on Node.js 26',
+    name: 'oldest-node',
+    about: 'the HTTP, TLS, peer link, Lua and client tests on Node.js 20',
     part: 'core',
     repeats: {
       prefixes: ['http/', 'tls/', 'node/links/', 'node/host/', 'client/', 'redis/sandbox', 'redis/connection'],
       // These test only our own logic, on top of the transports that the others cover.
       except: ['http/routes/', 'client/locks/', 'client/features/', 'client/shared/option-table'],
     },
-    node: newestNode.path,
-    needs: [newestNode],
+    node: oldestNode.path,
+    needs: [oldestNode],
     coverage: false,
   },
   {

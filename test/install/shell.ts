@@ -12,7 +12,7 @@ export const installed = {
   debian: join(root, 'node_modules/.cache/holdfast-debian'),
   helm: join(root, 'node_modules/.cache/holdfast-helm'),
   kubernetes: join(root, 'node_modules/.cache/holdfast-kubernetes'),
-  node: join(root, 'node_modules/.cache/holdfast-node/24'),
+  node: join(root, 'node_modules/.cache/holdfast-node/26'),
 }
 
 /** Runs commands and returns what they print. Rejects at the first that fails. */

@@ -1,10 +1,10 @@
-// Tests the package, its client and a cluster on newer Node.js versions.
+// Tests the package, its client and a cluster on each supported version of Node.js.
 import { join } from 'node:path'
 import t from 'tap'
 import { root } from '../support/compiled.ts'
 import { createProject, fullTarball } from './projects.ts'
 
-for (const major of [22, 24, 26])
+for (const major of [20, 22, 24, 26])
   t.test(`Node.js ${major} installs it, serves three nodes, and loads one client`, async (t) => {
     const project = createProject(t).using(join(root, 'node_modules/.cache/holdfast-node', String(major), 'bin'))
     t.match(project.run('node', '--version'), `v${major}.`)

@@ -13,5 +13,5 @@ runs:
     # It also keeps Go's build cache, without which the go suite first compiles the standard library.
     - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
       with:
-        go-version: '1.26'
+        go-version: '1.27'
         cache-dependency-path: '**/go.mod'
