@@ -1,7 +1,7 @@
 // Checks that the Debian package's generated files and unit match the program. `npm test -- debian` tests the package
 // itself.
-import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
 import { parseEnv } from 'node:util'
 import t from 'tap'
 import { createProgram } from '../../src/cli/program.ts'
@@ -10,10 +10,12 @@ import { exitCodes } from '../../src/server/exit-codes.ts'
 import { options } from '../../src/server/flags.ts'
 import { deadLinks, pagesIn } from '../support/docs/links.ts'
 import { build, root } from '../support/compiled.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 build()
 const { manPage } = await import(`${root}scripts/pack/debian/man-page.mjs`)
 const { settingsFile } = await import(`${root}scripts/pack/debian/settings.mjs`)
+const { findRuntime } = await import(`${root}scripts/pack/debian/runtime.mjs`)
 const { copyManual } = await import(`${root}scripts/pack/manual.mjs`)
 
 t.test('the settings file lists each variable once, and its defaults give a node on loopback', async (t) => {
@@ -59,4 +61,17 @@ t.test('systemd restarts a node only after exits that may be transient', async (
     Object.entries(exitCodes).flatMap(([ending, { code }]) => (final.includes(code) ? [] : ending)),
     ['bug', 'locked', 'address_in_use', 'cannot_start', 'write_failed', 'stop_cut_short'],
   )
+})
+
+t.test('the package accepts a Node.js that needs libatomic, as version 26 does, and depends on it', async (t) => {
+  const directory = temporaryDirectory(t)
+  const addProgram = (name: string, output: string) =>
+    writeFileSync(join(directory, name), `#!/bin/sh\necho '${output}'`, { mode: 0o755 })
+  t.intercept(process, 'env', { value: { ...process.env, PATH: `${directory}${delimiter}${process.env['PATH']}` } })
+  addProgram('node', 'v26.0.0')
+  addProgram('ldd', 'libatomic.so.1 => /lib/x86_64-linux-gnu/libatomic.so.1 (0x1000)')
+  t.match(findRuntime(join(directory, 'node')), { version: 'v26.0.0', libraries: [] })
+  t.match(readFileSync(`${root}deploy/debian/control`, 'utf8'), /^Depends: .*\blibatomic1\b/m)
+  addProgram('ldd', 'libuv.so.1 => /lib/x86_64-linux-gnu/libuv.so.1 (0x1000)')
+  t.throws(() => findRuntime(join(directory, 'node')), /libuv.so.1, which other machines may lack/)
 })

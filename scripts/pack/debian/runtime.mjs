@@ -5,8 +5,8 @@ import { basename, join, resolve } from 'node:path'
 
 /** The oldest major version of Node.js that still gets security updates. */
 const majorMin = 22
-/** Shared libraries that every Debian system has, so the package need not bundle them. */
-const systemLibrary = /^(ld-linux.*|lib(c|m|dl|rt|pthread|gcc_s|stdc\+\+))\.so/
+/** The shared libraries of the packages that deploy/debian/control depends on. */
+const systemLibrary = /^(ld-linux.*|lib(c|m|dl|rt|pthread|atomic|gcc_s|stdc\+\+))\.so/
 
 /** Inspects the Node.js binary at `program`. Throws with an explanation if it cannot be packaged. */
 export function findRuntime(program) {
