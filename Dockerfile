@@ -1,5 +1,5 @@
 # A node of Holdfast and its command line. docs/operations/install/container.md explains how to run it.
-ARG NODE_IMAGE=docker.io/library/node:24-bookworm-slim
+ARG NODE_IMAGE=docker.io/library/node:26-bookworm-slim
 
 FROM ${NODE_IMAGE} AS build
 WORKDIR /source
