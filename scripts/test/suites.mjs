@@ -274,11 +274,7 @@ export const suites = [
     part: 'clients',
     directory: 'java/',
     needs: [javaClient, debian('openssl')],
-    releaseNeeds: [
-      conda('holdfast-java/25', 'gradle', ['openjdk=25', 'gradle']),
-      postgresql,
-      debian('nginx'),
-    ],
+    releaseNeeds: [conda('holdfast-java/25', 'gradle', ['openjdk=25', 'gradle']), postgresql, debian('nginx')],
     hoursMax: 1,
     coverage: false,
   },
