@@ -29,6 +29,8 @@ updates:
         versions: ['>=5']
       - dependency-name: kysely
         versions: ['>=0.29']
+      - dependency-name: redis-semaphore
+        versions: ['>=6']
       - dependency-name: undici
         versions: ['>=8']
       - dependency-name: light-my-request
