@@ -37,7 +37,7 @@ export async function withCoverage(runTests) {
  */
 function reportPython(directory) {
   if (!existsSync(directory)) return 0
-  const python = join(cache, 'holdfast-python/venv-newest/bin/python')
+  const python = join(cache, 'holdfast-python/venv/bin/python')
   const env = { ...process.env, COVERAGE_FILE: join(directory, '.coverage') }
   const coverage = (/** @type {string[]} */ ...args) =>
     exitCodeOf(python, spawnSync(python, ['-m', 'coverage', ...args], { cwd: 'clients/python', env, stdio: 'inherit' }))

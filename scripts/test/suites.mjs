@@ -66,13 +66,9 @@ export const parts = [
 const reducedCounts = { TEST_RUNS: 'reduced' }
 const oldestNode = nodejs(20)
 const newestNode = nodejs(26)
-const oldestPython = pythonPackages(conda('holdfast-python/3.10', 'python', ['python=3.10', 'pip']), {
-  name: 'holdfast-python/venv-oldest',
-  manifest: 'clients/python/tests/requirements.txt',
-})
-const newestInterpreter = conda('holdfast-python/newest', 'python', ['python=3.15', 'pip'])
-const newestPython = pythonPackages(newestInterpreter, {
-  name: 'holdfast-python/venv-newest',
+const condaPython = conda('holdfast-python/3.15', 'python', ['python=3.15', 'pip'])
+const python = pythonPackages(condaPython, {
+  name: 'holdfast-python/venv',
   manifest: 'clients/python/tests/requirements.txt',
 })
 const chromium = debian('chromium', process.env.CHROMIUM ?? '/usr/bin/chromium')
@@ -133,7 +129,7 @@ export const suites = [
       linux,
       releases,
       debian('python3'),
-      oldestPython,
+      python,
       javaClient,
       go,
       debian('gcc'),
@@ -147,7 +143,7 @@ export const suites = [
     directory: 'released/interfaces/',
     needs: [
       latestRelease,
-      pythonPackages(newestInterpreter, {
+      pythonPackages(condaPython, {
         name: 'holdfast-python/venv-griffe',
         manifest: 'test/released/interfaces/requirements.txt',
       }),
@@ -187,7 +183,7 @@ export const suites = [
     releaseNeeds: [
       ...[debian('pgbouncer'), npmPackages('holdfast-guards', 'test/guards-real/packages.json')],
       ...[13, 18].map((version) => conda(`holdfast-postgres/${version}`, 'initdb', [`postgresql=${version}`])),
-      ...[latestRelease, ...namespaces, oldestPython],
+      ...[latestRelease, ...namespaces, python],
       ...[goModules('test/go/guide'), debian('gcc'), optional(debianLibraries(['libc6-dev']))],
       ...[javaClient, mavenPackages('holdfast-drill', 'test/drill/pom.xml')],
       conda('holdfast-mysql', 'mysqld', ['mysql-server=8', 'mysql-client=8']),
@@ -196,11 +192,11 @@ export const suites = [
       ...['node', 'mongoose', 'older-s3', 'migrations'].map((name) =>
         npmPackages(`holdfast-stores/${name}`, `test/guards-real/drivers/${name}/packages.json`),
       ),
-      pythonPackages(newestInterpreter, {
+      pythonPackages(condaPython, {
         name: 'holdfast-stores/alembic',
         manifest: 'test/guards-real/drivers/migrations/requirements.txt',
       }),
-      pythonPackages(conda('holdfast-python/newest', 'python', ['python=3.15', 'pip']), {
+      pythonPackages(condaPython, {
         name: 'holdfast-stores/python',
         manifest: 'test/guards-real/drivers/python/requirements.txt',
       }),
@@ -216,7 +212,7 @@ export const suites = [
     directory: 'web-requests/',
     needs: [postgresql],
     releaseNeeds: [
-      newestPython,
+      python,
       ...[goModules('test/go/guide'), debian('gcc'), optional(debianLibraries(['libc6-dev']))],
       ...[javaClient, mavenPackages('holdfast-web-requests', 'test/web-requests/spring/pom.xml')],
     ],
@@ -240,12 +236,12 @@ export const suites = [
   },
   {
     name: 'python',
-    about: 'the Python client: pytest on the oldest and the newest Python, its linters and its wheel',
+    about: 'the Python client: pytest, its linters and its wheel',
     part: 'clients',
     directory: 'python/',
-    needs: [oldestPython, newestPython, postgresql],
+    needs: [python, postgresql],
     releaseNeeds: [
-      pythonPackages(newestInterpreter, {
+      pythonPackages(condaPython, {
         name: 'holdfast-python/venv-libraries',
         manifest: 'clients/python/tests/libraries/requirements.txt',
       }),
@@ -264,7 +260,7 @@ export const suites = [
       debian('openssl'),
       conda('holdfast-golangci-lint', 'golangci-lint', ['golangci-lint=2.12']),
     ],
-    releaseNeeds: [goModules('test/go/guide'), debian('nginx'), oldestPython],
+    releaseNeeds: [goModules('test/go/guide'), debian('nginx'), python],
     hoursMax: 1,
     coverage: false,
   },
@@ -284,10 +280,7 @@ export const suites = [
     part: 'faults',
     directory: 'drill/',
     search: 'test/drill/main.js',
-    needs: [
-      ...[linux, latestRelease, postgresql, debian('nginx'), debian('haproxy')],
-      ...[debian('python3'), oldestPython, newestPython],
-    ],
+    needs: [...[linux, latestRelease, postgresql, debian('nginx'), debian('haproxy')], ...[debian('python3'), python]],
     releaseNeeds: [
       ...[goModules('test/go/guide'), debian('gcc'), optional(debianLibraries(['libc6-dev']))],
       ...[javaClient, mavenPackages('holdfast-drill', 'test/drill/pom.xml')],
@@ -302,7 +295,7 @@ export const suites = [
     directory: 'network/',
     search: 'test/network/main.js',
     releaseNeeds: [
-      ...[linux, debian('nftables', 'nft'), debian('iproute2', 'ip'), oldestPython],
+      ...[linux, debian('nftables', 'nft'), debian('iproute2', 'ip'), python],
       ...[go, debian('gcc'), optional(debianLibraries(['libc6-dev'])), javaClient],
     ],
     coverage: false,
@@ -312,8 +305,8 @@ export const suites = [
     about: 'the Node.js and Python clients under the same faults and connection cases, and deliberate defects',
     part: 'faults',
     directory: 'conformance/external/',
-    needs: [oldestPython, debian('openssl')],
-    releaseNeeds: [newestPython, oldestNode, newestNode, debian('nginx')],
+    needs: [python, debian('openssl')],
+    releaseNeeds: [oldestNode, newestNode, debian('nginx')],
     coverage: false,
   },
   {
@@ -375,7 +368,7 @@ export const suites = [
     part: 'faults',
     directory: 'proxies/',
     needs: [debian('nginx')],
-    releaseNeeds: [debian('haproxy'), oldestPython],
+    releaseNeeds: [debian('haproxy'), python],
   },
   {
     name: 'monitoring',

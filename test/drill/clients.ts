@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { build } from '../go/go.ts'
 import { compile, quickStart } from '../java/java.ts'
-import { pythonEnvironment, pythons } from '../python/python.ts'
+import { interpreter, pythonEnvironment } from '../python/python.ts'
 import { root } from '../support/compiled.ts'
 import { workDirectory } from './ledger.ts'
 import { recipe, transaction, withSettings } from './recipes.ts'
@@ -79,7 +79,7 @@ function pythonClient(): Client {
     'scheduler.py': pythonRecipe({ heading: 'Python', workModule: 'work' }),
     'billing.py': transaction('SQLAlchemy', 'python'),
   }
-  return { name: 'Python', commands: [[pythons.oldest, 'scheduler.py']], files, env: pythonEnvironment, exit: 0 }
+  return { name: 'Python', commands: [[interpreter, 'scheduler.py']], files, env: pythonEnvironment, exit: 0 }
 }
 
 export function djangoClient(): Client {
@@ -88,7 +88,7 @@ export function djangoClient(): Client {
     'billing.py': transaction('Django', 'python'),
   }
   const env = { ...pythonEnvironment, DJANGO_SETTINGS_MODULE: 'reports.settings' }
-  return { name: 'Django', commands: [[pythons.newest, '-m', 'django', 'scheduler']], files, env, exit: 0 }
+  return { name: 'Django', commands: [[interpreter, '-m', 'django', 'scheduler']], files, env, exit: 0 }
 }
 
 export function asyncioClient(): Client {
@@ -96,7 +96,7 @@ export function asyncioClient(): Client {
     'scheduler.py': pythonRecipe({ heading: 'asyncio', workModule: 'async_work' }),
     'billing.py': transaction('asyncio', 'python'),
   }
-  return { name: 'asyncio', commands: [[pythons.oldest, 'scheduler.py']], files, env: pythonEnvironment, exit: 0 }
+  return { name: 'asyncio', commands: [[interpreter, 'scheduler.py']], files, env: pythonEnvironment, exit: 0 }
 }
 
 async function goClient(t: Test): Promise<Client> {

@@ -4,7 +4,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { spawn } from 'node:child_process'
 import { startPostgres } from '../guards-real/postgres-server.ts'
-import { pythons } from '../python/python.ts'
+import { interpreter } from '../python/python.ts'
 import { holdfast, RunningProcess } from '../support/processes/command-line.ts'
 import { endWithTest } from '../support/processes/end-with-test.ts'
 import { call } from '../support/processes/http-client.ts'
@@ -44,7 +44,7 @@ async function createApplication(t: Test, job: string, client: Client) {
     PARTITIONS: '2',
   }
   const start = (...command: readonly string[]): RunningProcess => {
-    const child = spawn(pythons.newest, ['-m', ...command], { cwd: ledger.directory, env })
+    const child = spawn(interpreter, ['-m', ...command], { cwd: ledger.directory, env })
     // SIGKILL would leave a server's workers behind.
     const signal = command.includes('scheduler') ? 'SIGKILL' : 'SIGTERM'
     endWithTest(child, signal)

@@ -4,7 +4,7 @@ import type { Test } from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { pythonEnvironment, pythons } from '../python/python.ts'
+import { interpreter, pythonEnvironment } from '../python/python.ts'
 import { compiled, root } from '../support/compiled.ts'
 import { holdfast, RunningProcess } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
@@ -83,7 +83,7 @@ t.test('no critical sections overlap through five leader kills', { timeout: 900_
   const commands = {
     Go: [await buildProject(t, readFileSync(join(root, 'test/go/contender/main.go'), 'utf8'))],
     'Node.js': [process.execPath, '--input-type=module', '--eval', nodeProgram],
-    Python: [pythons.oldest, '-c', pythonProgram],
+    Python: [interpreter, '-c', pythonProgram],
   }
   const cluster = await startSecureCluster(t)
   const LEDGER = cluster.file('ledger')

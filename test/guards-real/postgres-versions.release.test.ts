@@ -6,7 +6,7 @@ import pg from 'pg'
 import t from 'tap'
 import type { Test } from 'tap'
 import type * as Guard from '../../src/guard/index.ts'
-import { pythonEnvironment, pythons } from '../python/python.ts'
+import { interpreter, pythonEnvironment } from '../python/python.ts'
 import { current, fileOf, latestRelease, pythonPathOf } from '../released/builds.ts'
 import type { Build } from '../released/builds.ts'
 import { root } from '../support/compiled.ts'
@@ -57,7 +57,7 @@ async function testGuards(t: Test, build: Build, url: string): Promise<void> {
   await t.rejects(write(token - 1), { code: 'token_stale' })
   await pool.end()
   const env = { ...pythonEnvironment, PYTHONPATH: pythonPathOf(build, temporaryDirectory(t)), DATABASE_URL: url }
-  const printed = execFileSync(pythons.oldest, ['-c', pythonWriter, String(++token)], { env, encoding: 'utf8' })
+  const printed = execFileSync(interpreter, ['-c', pythonWriter, String(++token)], { env, encoding: 'utf8' })
   t.equal(printed, 'written\nstale\n')
 }
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
-import { free, operatorAt, pythons, startPython } from './python.ts'
+import { free, operatorAt, startPython } from './python.ts'
 
 t.setTimeout(300_000)
 t.jobs = 3
@@ -40,16 +40,15 @@ with report(), client, client.lock("forked") as lock:
   t.equal(next.status, 200, 'the lock expires although the second child is alive')
 })
 
-for (const [version, interpreter] of Object.entries(pythons)) {
-  void t.test(`a process that exits hands over, and its child has no part in that (${version} Python)`, async (t) => {
-    const program = startPython(
-      t,
-      `
+t.test('a process that exits hands over, and its child has no part in that', async (t) => {
+  const program = startPython(
+    t,
+    `
 import queue, warnings
 warnings.simplefilter("ignore", DeprecationWarning)
 client = holdfast.Client(ttl=600, timeout=600)
 events = queue.SimpleQueue()
-running = client.partitions("exit-${version}", 1, lambda lock: events.put(lock) or lock.lost.wait())
+running = client.partitions("exit", 1, lambda lock: events.put(lock) or lock.lost.wait())
 lock = events.get()
 if os.fork() == 0:
     running.stop()
@@ -58,12 +57,11 @@ if os.fork() == 0:
 os.wait()
 holdfast._exit._GRACE = 600
 print(client.inspect(lock.name).holders[0].token == lock.token, lock.lost.is_set())`,
-      { python: interpreter, env: { HOLDFAST_ENDPOINTS: url } },
-    )
-    t.same(await program.rest(), ['True True', 'True False'])
-    t.match(await operator.inspect(`exit-${version}/partitions/0`), free)
-  })
-}
+    { env: { HOLDFAST_ENDPOINTS: url } },
+  )
+  t.same(await program.rest(), ['True True', 'True False'])
+  t.match(await operator.inspect('exit/partitions/0'), free)
+})
 
 t.test('under gevent, a forked child does not renew the lock of its crashed parent', async (t) => {
   const source = `

@@ -15,7 +15,7 @@ import { environmentFor, exitOf } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { pythons } from './python.ts'
+import { interpreter } from './python.ts'
 
 const options = { timeout: 300_000 }
 t.setTimeout(600_000)
@@ -48,7 +48,7 @@ async function deploy(t: Test) {
   }
   const env = {
     ...environmentFor(cluster.endpoints.join()),
-    PATH: [dirname(pythons.oldest), pathWithCli(cwd), dirname(postgresProgram('psql'))].join(delimiter),
+    PATH: [dirname(interpreter), pathWithCli(cwd), dirname(postgresProgram('psql'))].join(delimiter),
     DJANGO_SETTINGS_MODULE: 'settings',
     PGHOST: '127.0.0.1',
     PGPORT: port,

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { packageDirectory, pythons } from './python.ts'
+import { interpreter, packageDirectory } from './python.ts'
 
 export const read = (file: string) => readFileSync(join(root, file), 'utf8')
 const { version } = JSON.parse(read('package.json'))
@@ -25,13 +25,13 @@ export function packageTools(t: Test) {
     )
   }
 
-  const tool = (args: readonly string[], cwd = packageDirectory) => run(pythons.oldest, ['-m', ...args], { cwd })
+  const tool = (args: readonly string[], cwd = packageDirectory) => run(interpreter, ['-m', ...args], { cwd })
 
   /** Builds these artifacts into `vendor`. */
   function build(...artifacts: readonly string[]): Promise<string> {
     const release = [join(root, 'scripts/pack/release.mjs'), '--only', ...artifacts, '--into', 'vendor']
     // pip reads this variable inverted: 0 makes it use the installed build backend instead of downloading one.
-    const env = { PATH: dirname(pythons.oldest), PIP_NO_BUILD_ISOLATION: '0', PIP_NO_INDEX: '1' }
+    const env = { PATH: dirname(interpreter), PIP_NO_BUILD_ISOLATION: '0', PIP_NO_INDEX: '1' }
     return run(process.execPath, release, { env })
   }
 

@@ -1,4 +1,4 @@
-// Runs the Python client's own tests on the oldest and the newest Python, except those that are marked `release`.
+// Runs the Python client's own tests, except those that are marked `release`.
 import t from 'tap'
 import { testWithPytest } from './pytest.ts'
 

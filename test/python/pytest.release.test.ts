@@ -1,4 +1,4 @@
-// Runs the Python client's own tests that are marked `release`, on the oldest and the newest Python.
+// Runs the Python client's own tests that are marked `release`.
 import t from 'tap'
 import { testWithPytest } from './pytest.ts'
 

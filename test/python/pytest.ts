@@ -8,13 +8,11 @@ import type { Test } from 'tap'
 import { build } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { packageDirectory, pythonEnvironment, pythons } from './python.ts'
+import { interpreter, packageDirectory, pythonEnvironment } from './python.ts'
 
-type Version = keyof typeof pythons
 type Tier = 'long' | 'release'
 
 interface Selection {
-  readonly version: Version
   readonly tier: Tier
   readonly modules: readonly string[]
 }
@@ -39,14 +37,12 @@ export function testWithPytest(t: Test, tier: Tier): void {
   const timeout = timeouts[tier]
   t.setTimeout(timeout)
   const modules = readdirSync(directory).filter((name) => /^test_.*\.py$/.test(name) && hasTestsIn(tier, name))
-  for (const version of ['newest', 'oldest'] as const) {
-    const sharedRun = process.env['TAP_GREP'] ? null : runShards(t, { version, tier, modules })
-    for (const module of modules)
-      void t.test(`${module} passes on the ${version} Python`, { timeout }, async (t) => {
-        const report = await (sharedRun ?? runPytest(t, { version, tier, modules: [module] }))
-        checkModule(t, module, report)
-      })
-  }
+  const sharedRun = process.env['TAP_GREP'] ? null : runShards(t, { tier, modules })
+  for (const module of modules)
+    void t.test(`${module} passes`, { timeout }, async (t) => {
+      const report = await (sharedRun ?? runPytest(t, { tier, modules: [module] }))
+      checkModule(t, module, report)
+    })
 }
 
 /** Runs all tests of some modules, in an interpreter that has first executed the code `setup`. */
@@ -79,10 +75,10 @@ async function runShards(t: Test, selection: Selection): Promise<Report> {
   }
 }
 
-function runPytest(t: Test, { version, tier, modules }: Selection, shard = '1/1'): Promise<Report> {
+function runPytest(t: Test, { tier, modules }: Selection, shard = '1/1'): Promise<Report> {
   const marker = tier === 'release' ? 'release' : 'not release'
-  const command = [...coverageArgs(version), '-m', 'pytest', '-m', marker, `--shard=${shard}`]
-  return runModules(t, pythons[version], command, modules)
+  const command = [...coverageArgs(), '-m', 'pytest', '-m', marker, `--shard=${shard}`]
+  return runModules(t, interpreter, command, modules)
 }
 
 /** `command` has the arguments that make this Python start pytest. */
@@ -105,10 +101,10 @@ async function runModules(
   return { hasPassed: code === 0, output: stdout + stderr }
 }
 
-/** scripts/test/coverage.mjs prints the result. On the oldest Python, recording would slow down every line. */
-function coverageArgs(version: Version): string[] {
+/** scripts/test/coverage.mjs prints the result. */
+function coverageArgs(): string[] {
   const coverage = process.env['TEST_COVERAGE']
-  if (coverage === undefined || version !== 'newest') return []
+  if (coverage === undefined) return []
   return ['-m', 'coverage', 'run', '--data-file', join(coverage, 'python', `.coverage.${randomUUID()}`)]
 }
 

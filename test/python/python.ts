@@ -10,11 +10,8 @@ import { until } from '../support/processes/process-cluster.ts'
 
 export const packageDirectory = join(root, 'clients/python')
 
-/** The interpreters that the `python` suite installs, each with clients/python/tests/requirements.txt. */
-export const pythons = {
-  oldest: join(root, 'node_modules/.cache/holdfast-python/venv-oldest/bin/python'),
-  newest: join(root, 'node_modules/.cache/holdfast-python/venv-newest/bin/python'),
-}
+/** The interpreter that the `python` suite installs, with clients/python/tests/requirements.txt. */
+export const interpreter = join(root, 'node_modules/.cache/holdfast-python/venv/bin/python')
 
 /** Makes a Python process import the client from its source. */
 export const pythonEnvironment = {
@@ -71,7 +68,7 @@ export interface ProgramOptions {
  *   call times out and no renewal is due, however slow the machine is. It does not affect asyncio's timers or the node.
  * - `on_connect(action)` calls `action(number, port)` before each connection is opened. The first number is 0.
  */
-export function startPython(t: Test, program: string, { env, python = pythons.oldest, setup = '' }: ProgramOptions) {
+export function startPython(t: Test, program: string, { env, python = interpreter, setup = '' }: ProgramOptions) {
   const child = spawnForTest(python, ['-W', 'error::ResourceWarning', '-c', `${setup}${preamble}\n${program}`], {
     env: { ...process.env, ...pythonEnvironment, ...env },
   })

@@ -2,5 +2,5 @@
 import { join } from 'node:path'
 import { root } from '../support/compiled.ts'
 
-export const python = join(root, 'node_modules/.cache/holdfast-python/venv-newest/bin/python')
+export const python = join(root, 'node_modules/.cache/holdfast-python/venv/bin/python')
 export const pythonEnvironment = { PYTHONPATH: join(root, 'clients/python/src') }

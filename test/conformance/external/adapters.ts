@@ -1,6 +1,6 @@
 // The commands of the adapters for our own clients.
 import { join } from 'node:path'
-import { pythonEnvironment, pythons } from '../../python/python.ts'
+import { interpreter, pythonEnvironment } from '../../python/python.ts'
 import { compiled, root } from '../../support/compiled.ts'
 
 /** The directories from which Python imports each client. */
@@ -10,13 +10,9 @@ export const pythonSources = {
   example: join(root, 'examples/python'),
 }
 
-export function pythonAdapter(
-  kind: keyof typeof pythonSources,
-  source = pythonSources[kind],
-  python = pythons.oldest,
-): string[] {
+export function pythonAdapter(kind: keyof typeof pythonSources, source = pythonSources[kind]): string[] {
   const variables = Object.entries({ ...pythonEnvironment, PYTHONPATH: source }).map((entry) => entry.join('='))
-  return ['env', ...variables, python, join(root, 'test/conformance/external/python_adapter.py'), kind]
+  return ['env', ...variables, interpreter, join(root, 'test/conformance/external/python_adapter.py'), kind]
 }
 
 export const adapters = {

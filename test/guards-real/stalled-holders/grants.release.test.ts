@@ -13,7 +13,7 @@ import type { PostgresQueries } from '../../../src/guard/index.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
 import { build } from '../../go/go.ts'
 import { compile, quickStart } from '../../java/java.ts'
-import { pythonEnvironment, pythons } from '../../python/python.ts'
+import { interpreter, pythonEnvironment } from '../../python/python.ts'
 import { root } from '../../support/compiled.ts'
 import { pathWithCli } from '../../support/docs/pages.ts'
 import { printedCode } from '../../support/docs/printed.ts'
@@ -91,7 +91,7 @@ function program(command: readonly string[]): OpenHolder {
   }
 }
 
-const python = (kind: string): OpenHolder => program([pythons.oldest, join(programs, 'holder.py'), kind])
+const python = (kind: string): OpenHolder => program([interpreter, join(programs, 'holder.py'), kind])
 
 const node: OpenHolder = async (t) => {
   const { relay, url } = await openRelay(t)

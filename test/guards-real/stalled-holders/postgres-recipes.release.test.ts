@@ -10,7 +10,7 @@ import { guardOpenTransaction } from '../../../src/guard/index.ts'
 import { workDirectory } from '../../drill/ledger.ts'
 import { build } from '../../go/go.ts'
 import { compile, quickStart } from '../../java/java.ts'
-import { pythonEnvironment, pythons } from '../../python/python.ts'
+import { interpreter, pythonEnvironment } from '../../python/python.ts'
 import { root } from '../../support/compiled.ts'
 import { transactionGuide } from '../../support/docs/pages.ts'
 import { printedCode } from '../../support/docs/printed.ts'
@@ -89,11 +89,11 @@ function python(heading: string): Adapter {
   for (const file of ['__init__.py', 'models.py'])
     cpSync(join(workDirectory, 'reports', file), join(directory, 'reports', file))
   writeFileSync(join(directory, 'recipe.py'), recipe(heading, 'python'))
-  return program(heading, [pythons.oldest, 'holder.py', heading], directory)
+  return program(heading, [interpreter, 'holder.py', heading], directory)
 }
 
 function orm(pattern: string): Adapter {
-  return program(`SQLAlchemy's ORM, ${pattern}`, [pythons.oldest, join(programs, 'orm_holder.py'), pattern])
+  return program(`SQLAlchemy's ORM, ${pattern}`, [interpreter, join(programs, 'orm_holder.py'), pattern])
 }
 
 function psql(): Adapter {

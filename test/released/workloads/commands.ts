@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { run as runGo } from '../../go/go.ts'
 import { jar, quickStart, run as runJava } from '../../java/java.ts'
-import { pythons } from '../../python/python.ts'
+import { interpreter } from '../../python/python.ts'
 import { compiled, root } from '../../support/compiled.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import { current, fileOf, pythonPathOf, sourcesOf } from '../builds.ts'
@@ -18,7 +18,7 @@ export async function workloadCommands(t: Test, build: Build): Promise<Readonly<
   const clientJar = build === current ? jar : await buildJar(build, scratch)
   return {
     node: [process.execPath, compiled('test/released/workloads/workload.js'), fileOf(build, 'client/index.js')],
-    python: ['env', `PYTHONPATH=${pythonPathOf(build, scratch)}`, pythons.oldest, join(sources, 'workload.py')],
+    python: ['env', `PYTHONPATH=${pythonPathOf(build, scratch)}`, interpreter, join(sources, 'workload.py')],
     go: [await buildGoProgram(t, sourcesOf(build, { path: 'clients/go', scratch }))],
     java: ['java', ...quickStart, '-cp', clientJar, join(sources, 'Workload.java')],
   }

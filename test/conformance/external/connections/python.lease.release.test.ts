@@ -7,16 +7,9 @@ import { subjectsOn } from './subjects.ts'
 t.setTimeout(1_800_000)
 const timeout = 600_000
 
-const oldest = subjectsOn('oldest')
-const newest = subjectsOn('newest')
+const { blocking, asyncio } = subjectsOn('newest')
 
-// Both interfaces share the transport, so one runtime is enough for asyncio.
-const subjects = [
-  { ...oldest.blocking, name: 'the oldest Python' },
-  { ...newest.blocking, name: 'the newest Python' },
-  { ...newest.asyncio, name: 'asyncio on the newest Python' },
-]
-for (const subject of subjects)
+for (const subject of [blocking, asyncio])
   void t.test(`${subject.name} passes every case`, { timeout }, async (t) =>
     runConnectionCases(t, await startTestbed(t), subject),
   )

@@ -1,9 +1,8 @@
 // Our own clients as subjects of the connection cases. Those that need a compiler are in their own suites.
 import { join } from 'node:path'
-import { pythons } from '../../../python/python.ts'
 import { compiled, root } from '../../../support/compiled.ts'
 import { program } from '../../../support/processes/command-line.ts'
-import { pythonAdapter, pythonSources } from '../adapters.ts'
+import { pythonAdapter } from '../adapters.ts'
 import type { TrustStore } from './cases.ts'
 import type { ConnectionSubject } from './driver.ts'
 
@@ -36,7 +35,7 @@ export function subjectsOn(age: keyof typeof runtimes): Readonly<Record<SubjectN
   return {
     node: { name: 'Node.js', command: [node, adapter('node'), compiled('src/client/index.js')], trustStores },
     cli: { name: 'the CLI', command: [node, adapter('cli'), program], trustStores, sharesClient: false },
-    blocking: { name: 'blocking Python', command: pythonAdapter('blocking', pythonSources.blocking, pythons[age]) },
-    asyncio: { name: 'asyncio', command: pythonAdapter('asyncio', pythonSources.asyncio, pythons[age]) },
+    blocking: { name: 'blocking Python', command: pythonAdapter('blocking') },
+    asyncio: { name: 'asyncio', command: pythonAdapter('asyncio') },
   }
 }
