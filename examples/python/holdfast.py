@@ -1,4 +1,4 @@
-"""A small Holdfast client for exclusive locks. It needs only the standard library of Python 3.9 or later.
+"""A small Holdfast client for exclusive locks. It needs only the standard library of Python 3.15 or later.
 
 It follows the rules in docs/guides/writing-a-client.md, except those for a gateway with limits: it opens a connection
 for each attempt. The package in clients/python is a superset of this file, so prefer that. If you cannot install a

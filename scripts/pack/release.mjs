@@ -71,12 +71,12 @@ function describeArtifacts({ node, ...others }) {
     wheel: {
       prefix: `holdfast_client-${version}-`,
       build: ['python3', '-m', 'pip', 'wheel', '--quiet', '--no-deps', './clients/python', '--wheel-dir'],
-      check: () => requireProgram('Python 3.10 or later with pip', 'python3', '-m', 'pip', '--version'),
+      check: () => requireProgram('Python 3.15 or later with pip', 'python3', '-m', 'pip', '--version'),
     },
     sdist: {
       prefix: `holdfast_client-${version}.tar.gz`,
       build: ['python3', '-c', buildSdist],
-      check: () => requireProgram('the Python package flit-core, 3.11 or later', 'python3', '-c', 'import flit_core'),
+      check: () => requireProgram('the Python package flit-core, 4.2 or later', 'python3', '-c', 'import flit_core'),
     },
     jar: {
       prefix: `java/holdfast-client-${version}`,

@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import multiprocessing
 import re
-import sys
 import threading
 import tracemalloc
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
@@ -16,8 +15,6 @@ from support.processes import PROGRAMS, run_python
 from support.waiting import until, until_async
 
 pytestmark = pytest.mark.usefixtures("clock")
-
-COUNTS_CANCELLATIONS = sys.version_info >= (3, 11)
 
 
 async def test_a_lock_is_renewed_while_the_event_loop_is_blocked(async_client, operator, clock, name):
@@ -44,8 +41,7 @@ async def test_a_lost_lock_cancels_the_block_and_leaves_the_task_usable(async_cl
     await asyncio.sleep(0.01)
     assert has_cleaned_up
     assert loss.value.ended_by == "revoked"
-    if COUNTS_CANCELLATIONS:
-        assert asyncio.current_task().cancelling() == 0
+    assert asyncio.current_task().cancelling() == 0
     await async_client.close()
     assert operator.is_free(name)
     assert operator.is_free(f"{name}/inner")
@@ -64,7 +60,7 @@ async def test_work_that_swallows_the_cancellation_still_raises(async_client, cl
 
     task = asyncio.create_task(hold())
     await asyncio.wait([task])
-    if is_canceled_again and COUNTS_CANCELLATIONS:
+    if is_canceled_again:
         assert task.cancelled()
     else:
         assert isinstance(task.exception(), holdfast.LockLost)

@@ -79,10 +79,8 @@ def test_invalid_names_are_rejected(client, invalid, error):
 
 
 def test_a_multi_lock_is_renewed_when_no_thread_can_be_started(client, clock, names, monkeypatch):
-    """Python 3.12 starts no thread once the main thread has ended."""
-
     def refuse(_thread):
-        raise RuntimeError("can't create new thread at interpreter shutdown")
+        raise RuntimeError("can't start new thread")
 
     with client.lock_all(names) as lock, monkeypatch.context() as patch:
         patch.setattr(threading.Thread, "start", refuse)

@@ -7,12 +7,11 @@ import contextlib
 import contextvars
 import inspect
 import math
-import sys
 import threading
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
 from datetime import date
-from typing import TYPE_CHECKING, Any, overload
+from typing import Any, Self, Unpack, overload
 
 from ._activity import Activity
 from ._blocks import AsyncBlock, AsyncLockBlock, awaited
@@ -42,9 +41,6 @@ from ._session import SessionRequest
 from ._tracking.leftover import BlockWork, Leftover
 from ._uninterrupted import anyio_shield
 from ._worker import Worker, WorkRequest, current_work
-
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
 
 _ENDED_TASK = object()
 _SHUTDOWN_WAIT = 0.25
@@ -497,7 +493,7 @@ def _cancel_on_stop(request: Request) -> Iterator[None]:
     """Cancels the current task when the work must stop, and raises the reason instead, as `asyncio.timeout` does."""
     task = asyncio.current_task()
     assert task is not None
-    earlier_cancellations = _cancellations(task)
+    earlier_cancellations = task.cancelling()
     reason: HoldfastError | None = None
 
     def look() -> None:
@@ -510,11 +506,11 @@ def _cancel_on_stop(request: Request) -> Iterator[None]:
             yield
     except asyncio.CancelledError as error:
         # If other code has canceled the task as well, that cancellation must propagate.
-        if reason is not None and _cancellations(task) <= earlier_cancellations + 1:
+        if reason is not None and task.cancelling() <= earlier_cancellations + 1:
             raise reason from error
         raise
     finally:
-        if sys.version_info >= (3, 11) and reason is not None:
+        if reason is not None:
             task.uncancel()
 
 
@@ -540,11 +536,6 @@ def _outlasting_threads(request: Request, *, delegates_work: bool) -> Iterator[N
         else:
             leftover = Leftover()
         request.end_block(block_work, leftover)
-
-
-def _cancellations(task: asyncio.Task[object]) -> int:
-    # Python 3.10 does not count them.
-    return getattr(task, "cancelling", lambda: 0)()
 
 
 class _Watch:

@@ -9,7 +9,7 @@ import itertools
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import date
-from typing import TYPE_CHECKING, Any
+from typing import Any, Self, Unpack
 
 from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
 from ._clock import Duration
@@ -37,9 +37,6 @@ from ._session import SessionRequest
 from ._states import ClientState
 from ._work_threads import WorkThreads
 from ._worker import Worker, WorkRequest, current_work
-
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
 
 
 class LostEvent:

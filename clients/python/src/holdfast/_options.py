@@ -112,8 +112,8 @@ def check_work(work: object) -> None:
         return
     try:
         signature = inspect.signature(work, follow_wrapped=False)
-    except (TypeError, ValueError, NameError):
-        # A built-in function may have no signature, and since Python 3.14 this evaluates annotations.
+    except TypeError, ValueError, NameError:
+        # A built-in function may have no signature, and an annotation may use an undefined name.
         return
     try:
         signature.bind("lock")

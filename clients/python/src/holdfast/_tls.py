@@ -53,7 +53,7 @@ def _create_context(authorities: str | None, certificate: _ClientCertificate | N
         context = ssl.create_default_context()
     else:
         context = ssl.create_default_context(cadata=authorities)
-        # Since Python 3.13, the strict profile rejects private CAs that the nodes and the other clients accept.
+        # The strict profile, which is the default, rejects private CAs that the nodes and the other clients accept.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     # The nodes also trust an intermediate CA without its root.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
@@ -96,7 +96,7 @@ def _certificates_in(source: Source) -> str:
     for number, block in enumerate(blocks, 1):
         try:
             context.load_verify_locations(cadata=block)
-        except (ssl.SSLError, TypeError):  # The latter is for text that is not ASCII.
+        except ssl.SSLError, TypeError:  # The latter is for text that is not ASCII.
             raise ValueError(
                 f"{source} has an unreadable certificate {number}: "
                 f"it must be a complete CERTIFICATE block {_BLOCK_RULE}"

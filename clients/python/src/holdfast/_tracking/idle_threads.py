@@ -5,7 +5,6 @@ only one case counts: the thread's own function stays in a single call of `Queue
 because connection pools are queues too.
 """
 
-import gc
 import inspect
 import queue
 import sys
@@ -36,7 +35,7 @@ class IdleTimer:
 
 def _wait_for_task(thread: threading.Thread) -> FrameType | None:
     """Returns the frame of the `Queue.get` that the thread's own function is calling, if there is one."""
-    innermost = _current_frames().get(thread.ident or 0)
+    innermost = sys._current_frames().get(thread.ident or 0)
     if innermost is None:
         return None
     match [frame for frame, _ in traceback.walk_stack(innermost) if frame.f_globals is not vars(threading)]:
@@ -54,14 +53,3 @@ def _is_thread_function(frame: FrameType, thread: threading.Thread) -> bool:
     target = getattr(thread, "_target", None)
     function = target if inspect.isroutine(target) else type(thread).run
     return frame.f_code is getattr(inspect.unwrap(function), "__code__", None)
-
-
-def _current_frames() -> dict[int, FrameType]:
-    if sys.version_info >= (3, 12) or not gc.isenabled():
-        return sys._current_frames()
-    # Older interpreters can deadlock if they collect garbage during this call.
-    gc.disable()
-    try:
-        return sys._current_frames()
-    finally:
-        gc.enable()

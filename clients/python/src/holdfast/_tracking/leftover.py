@@ -77,7 +77,7 @@ class BlockWork:
             self._users.add(calling_work())
 
     def end(self) -> None:
-        # If one task enters a block for another, as `wait_for` does before Python 3.12, the work lacks the mark.
+        # If one task enters a block for another, the work lacks the mark.
         self._is_marked = leave_block(self._serial)
 
     def known_work(self) -> Leftover:

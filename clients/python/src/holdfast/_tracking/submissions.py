@@ -284,7 +284,7 @@ def _recording_work_item(initialize: Callable[..., None]) -> Callable[..., None]
         # Custom executors, such as those with priorities, use an item without a future as a sentinel.
         if is_in_wrapped_submit or not isinstance(getattr(item, "future", None), Future):
             return
-        # Since Python 3.14, a thread pool keeps the function and its arguments in a tuple.
+        # A thread pool keeps the function and its arguments in a tuple, and a process pool keeps the function in `fn`.
         task: Any = getattr(item, "task", None)
         job = item.holdfast_job = Job(task[0] if isinstance(task, tuple) else getattr(item, "fn", task))
         item.future.add_done_callback(lambda _: job.finish())
