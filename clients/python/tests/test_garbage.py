@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import threading
 import weakref
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from unittest import mock
 
 import pytest
@@ -54,7 +54,7 @@ def start(client, kind, name, work):
         return client.lead(name, work, on_error=ignore)
     if kind == "partitions":
         return client.partitions(name, 1, work, on_error=ignore, retry_delay=600)
-    due = datetime.now(timezone.utc) - timedelta(minutes=1)
+    due = datetime.now(UTC) - timedelta(minutes=1)
     return client.schedule(name, f"{due.minute} {due.hour} * * *", work, on_error=ignore, catch_up=3600, max_attempts=1)
 
 

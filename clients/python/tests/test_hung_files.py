@@ -1,7 +1,7 @@
 """A credential file whose reads hang, as on a lost network mount, blocks no call and occupies one thread."""
 
 import threading
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -137,7 +137,7 @@ def test_the_end_of_a_drain_tells_the_run_to_stop(url, name, tmp_path, monkeypat
         started.set()
         lock.lost.wait()
 
-    due = datetime.now(timezone.utc) - timedelta(minutes=1)
+    due = datetime.now(UTC) - timedelta(minutes=1)
     client = holdfast.Client(url, ttl=600, timeout=600)
     client.schedule(name, f"{due.minute} {due.hour} * * *", work, catch_up=3600, drain=0.1)
     assert started.wait(TIMEOUT)

@@ -2,7 +2,7 @@
 
 import contextlib
 import threading
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 import sqlalchemy.orm
@@ -61,7 +61,7 @@ def billing(request, postgres, monkeypatch, only_client_collects):
 def start(request, client, name):
     if request.param == "partitions":
         return lambda work, **options: client.partitions(name, 1, work, retry_delay=0.01, **options)
-    due = datetime.now(timezone.utc) - timedelta(minutes=1)
+    due = datetime.now(UTC) - timedelta(minutes=1)
     cron = f"{due.minute} {due.hour} * * *"
     return lambda work, **options: client.schedule(name, cron, work, catch_up=3600, retry_delay=0, **options)
 

@@ -16,10 +16,10 @@ from ._clock import CLOCK_CHECK_INTERVAL, check_interval, now, waiting_check_int
 from ._thread_cache import ThreadCache
 from ._transport import Json, Transport
 
-_running: set["Activity"] = set()
+_running: set[Activity] = set()
 
 
-def open_activities() -> list["Activity"]:
+def open_activities() -> list[Activity]:
     """Returns the requests and workers of all clients in this process that are not cleaned up."""
     running = _running.copy()
     parts = {part for activity in running for part in activity.parts()}
@@ -87,7 +87,7 @@ class Activity(ABC):
     def _serve(self) -> None:
         """Makes all the calls, on the activity's thread."""
 
-    def parts(self) -> Iterable["Activity"]:
+    def parts(self) -> Iterable[Activity]:
         """Returns the activities that rely on its thread, and may have none of their own."""
         return ()
 

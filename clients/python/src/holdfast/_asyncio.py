@@ -1,7 +1,5 @@
 """The asyncio interface. Its methods never block the event loop, and a lost lock cancels the task that holds it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars
@@ -18,7 +16,7 @@ from ._blocks import AsyncBlock, AsyncLockBlock, awaited
 from ._cancellation import Cancellation
 from ._clock import Duration
 from ._closing import Wait
-from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, T, done_elsewhere
+from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError, logger
 from ._inspection import LockInfo, LockSummary, lock_pages, read_call, read_lock
@@ -233,7 +231,7 @@ class AsyncClient(_AsyncLocker, BaseClient):
         return self._current_lock(AsyncLock)
 
     @overload
-    async def once(
+    async def once[T](
         self,
         job: str,
         run: str | date,
@@ -245,7 +243,7 @@ class AsyncClient(_AsyncLocker, BaseClient):
     ) -> OnceResult[T]: ...
 
     @overload
-    async def once(
+    async def once[T](
         self,
         job: str,
         run: str | date,
@@ -256,7 +254,7 @@ class AsyncClient(_AsyncLocker, BaseClient):
         **options: Unpack[RunOptions],
     ) -> OnceResult[T]: ...
 
-    async def once(
+    async def once[T](
         self,
         job: str,
         run: str | date,
@@ -325,7 +323,7 @@ class AsyncClient(_AsyncLocker, BaseClient):
         cancellation = self._cancellation()
         return await _in_thread(lambda: read_lock(name, self._reader(cancellation)), cancellation)
 
-    async def list_locks(self, prefix: str = "") -> AsyncGenerator[LockSummary, None]:
+    async def list_locks(self, prefix: str = "") -> AsyncGenerator[LockSummary]:
         """Yields the locks with this prefix that are held or waited for, in the order of their names."""
         cancellation = self._cancellation()
         pages = lock_pages(prefix, self._reader(cancellation))
@@ -339,7 +337,7 @@ class AsyncClient(_AsyncLocker, BaseClient):
         cancellation = self._cancellation()
         return leader_in(await _in_thread(lambda: self._call(call, cancellation), cancellation))
 
-    async def observe(self, name: str) -> AsyncGenerator[Leader | None, None]:
+    async def observe(self, name: str) -> AsyncGenerator[Leader | None]:
         """Yields the current leader and then each change. It outlasts outages, and ends when the client is closed."""
         cancellation = self._cancellation()
         changes = ([leader] for leader in leaders(self._process.transport, name, cancellation))
@@ -601,12 +599,12 @@ async def _finish(request: Request, error: BaseException | None) -> None:
     await _wait_for(request, request.has_release_result, request.release_timeout())
 
 
-async def _execute(work: Callable[[AsyncLock], Awaitable[T] | T], lock: AsyncLock) -> T:
+async def _execute[T](work: Callable[[AsyncLock], Awaitable[T] | T], lock: AsyncLock) -> T:
     result = work(lock)
     return awaited(await result if inspect.isawaitable(result) else result)
 
 
-async def _in_thread(call: Callable[[], T], cancellation: Cancellation) -> T:
+async def _in_thread[T](call: Callable[[], T], cancellation: Cancellation) -> T:
     result: Future[T] = Future()
     result.set_running_or_notify_cancel()
 

@@ -1,7 +1,5 @@
 """The blocking interface. Its methods wait in the calling thread, and a lost lock sets an event."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import inspect
@@ -14,7 +12,7 @@ from typing import Any, Self, Unpack
 from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
 from ._clock import Duration
 from ._closing import block_on
-from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, T, done_elsewhere
+from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError
 from ._inspection import LockInfo, LockSummary, lock_pages, read_call, read_lock
@@ -266,7 +264,7 @@ class Client(_Locker, BaseClient):
         """Returns the lock of the innermost running function that is decorated with this client's `lock`."""
         return self._current_lock(Lock)
 
-    def once(
+    def once[T](
         self,
         job: str,
         run: str | date,
@@ -342,7 +340,7 @@ class Client(_Locker, BaseClient):
         """Returns the current leader of an election, or None if it has none."""
         return leader_in(self._call(read_call(name), self._cancellation()))
 
-    def observe(self, name: str) -> Generator[Leader | None, None, None]:
+    def observe(self, name: str) -> Generator[Leader | None]:
         """Yields the current leader and then each change. It outlasts outages, and ends when the client is closed."""
         return leaders(self._process.transport, name, self._cancellation())
 

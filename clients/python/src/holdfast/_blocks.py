@@ -9,14 +9,9 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from types import AsyncGeneratorType, GeneratorType
-from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from ._options import reject_generator
-
-T = TypeVar("T")
-Manager = TypeVar("Manager")
-Result = TypeVar("Result")
-Parameters = ParamSpec("Parameters")
 
 NEEDS_ASYNC_CLIENT = "the work is an async function, which needs holdfast.AsyncClient"
 
@@ -24,7 +19,7 @@ NEEDS_ASYNC_CLIENT = "the work is an async function, which needs holdfast.AsyncC
 decorated_locks: ContextVar[tuple[Any, ...]] = ContextVar("holdfast_locks", default=())
 
 
-class _BaseBlock(Generic[Manager]):
+class _BaseBlock[Manager]:
     def __init__(self, create: Callable[[], Manager]) -> None:
         self._create = create
         self._manager = create()
@@ -55,7 +50,7 @@ class _GuardedExit:
     def __init__(self, method: Callable[..., None]) -> None:
         self._method = method
 
-    def __get__(self, block: "Block[Any] | None", _owner: type | None = None) -> Callable[..., None]:
+    def __get__(self, block: Block[Any] | None, _owner: type | None = None) -> Callable[..., None]:
         if block is None:
             return self._method
         bound = functools.partial(self._method, block)
@@ -64,7 +59,7 @@ class _GuardedExit:
         return bound
 
 
-class Block(_BaseBlock[AbstractContextManager[T]]):
+class Block[T](_BaseBlock[AbstractContextManager[T]]):
     """Holds a lock during a `with` statement."""
 
     _statement: object = None
@@ -85,7 +80,7 @@ class Block(_BaseBlock[AbstractContextManager[T]]):
             self.__exit__(GeneratorExit, GeneratorExit(), None)
 
 
-class AsyncBlock(_BaseBlock[AbstractAsyncContextManager[T]]):
+class AsyncBlock[T](_BaseBlock[AbstractAsyncContextManager[T]]):
     """Holds a lock during an `async with` statement."""
 
     async def __aenter__(self) -> T:
@@ -95,10 +90,10 @@ class AsyncBlock(_BaseBlock[AbstractAsyncContextManager[T]]):
         await self._manager.__aexit__(*error)
 
 
-class LockBlock(Block[T]):
+class LockBlock[T](Block[T]):
     """A block that can also decorate a function."""
 
-    def __call__(self, function: Callable[Parameters, Result]) -> Callable[Parameters, Result]:
+    def __call__[**Parameters, Result](self, function: Callable[Parameters, Result]) -> Callable[Parameters, Result]:
         reject_generator(inspect.unwrap(function))
         if inspect.iscoroutinefunction(function):
             raise TypeError(NEEDS_ASYNC_CLIENT)
@@ -111,10 +106,10 @@ class LockBlock(Block[T]):
         return locked
 
 
-class AsyncLockBlock(AsyncBlock[T]):
+class AsyncLockBlock[T](AsyncBlock[T]):
     """A block that can also decorate an async function."""
 
-    def __call__(
+    def __call__[**Parameters, Result](
         self, function: Callable[Parameters, Awaitable[Result]]
     ) -> Callable[Parameters, Coroutine[Any, Any, Result]]:
         reject_generator(inspect.unwrap(function))
@@ -130,7 +125,7 @@ class AsyncLockBlock(AsyncBlock[T]):
         return locked
 
 
-def completed(result: Result) -> Result:
+def completed[Result](result: Result) -> Result:
     """Returns the result of blocking work. The body of an async function has not run yet, and must not count."""
     if inspect.iscoroutine(result):
         result.close()
@@ -138,7 +133,7 @@ def completed(result: Result) -> Result:
     return _reject_lazy(result)
 
 
-def awaited(result: Result) -> Result:
+def awaited[Result](result: Result) -> Result:
     """Like `completed`, for the result of work that has been awaited."""
     if inspect.iscoroutine(result):
         result.close()
@@ -146,7 +141,7 @@ def awaited(result: Result) -> Result:
     return _reject_lazy(result)
 
 
-def _reject_lazy(result: Result) -> Result:
+def _reject_lazy[Result](result: Result) -> Result:
     kind = type(result)
     # ReactiveX is not a dependency, so its class is recognized by name.
     is_observable = hasattr(kind, "subscribe") and any(each.__name__ == "Observable" for each in kind.__mro__)

@@ -5,7 +5,7 @@ import sys
 import time
 from datetime import timedelta
 
-Duration = float | timedelta
+type Duration = float | timedelta
 """A number of seconds, or a `timedelta`."""
 
 CLOCK_CHECK_INTERVAL = 0.5

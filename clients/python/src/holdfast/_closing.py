@@ -35,7 +35,7 @@ _REPORT_AFTER = 15.0
 _NAMES_MAX = 5
 
 # The blocks in which the current code runs. The tasks that a block starts inherit them, and the block may await those.
-_enclosing_blocks: ContextVar[tuple["weakref.ref[Request]", ...]] = ContextVar("holdfast_blocks", default=())
+_enclosing_blocks: ContextVar[tuple[weakref.ref[Request], ...]] = ContextVar("holdfast_blocks", default=())
 
 
 def enter_block(request: Request) -> None:

@@ -7,7 +7,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Literal
 
 from ._blocks import decorated_locks
 from ._cancellation import Cancellation
@@ -43,11 +43,9 @@ from ._thread_cache import ThreadCache
 from ._tracking.submissions import record_submissions, trace_context
 from ._transport import Call, Json, Transport
 
-T = TypeVar("T")
-
 
 @dataclass(frozen=True)
-class OnceResult(Generic[T]):
+class OnceResult[T]:
     """The result of `once`. In either case the run is done."""
 
     ran: bool
@@ -58,7 +56,7 @@ class OnceResult(Generic[T]):
     """The owner name of the client that completed the run."""
 
 
-def done_elsewhere(request: Request, error: HoldfastError) -> OnceResult[T]:
+def done_elsewhere[T](request: Request, error: HoldfastError) -> OnceResult[T]:
     """Converts the rejection of a standby to its result, and raises any other error."""
     # If the work itself raises `already_done`, the error concerns another job.
     if request.is_taken or error.code != "already_done":
@@ -71,7 +69,7 @@ class BaseLocker(ABC):
 
     @property
     @abstractmethod
-    def _client(self) -> "BaseClient": ...
+    def _client(self) -> BaseClient: ...
 
     @abstractmethod
     def _new_request(self, name: str, fields: Json, wait: float) -> Request: ...
@@ -176,7 +174,7 @@ class BaseClient(BaseLocker):
         return self._processes[pid]
 
     @property
-    def _client(self) -> "BaseClient":
+    def _client(self) -> BaseClient:
         return self
 
     def _new_request(self, name: str, fields: Json, wait: float) -> Request:
@@ -214,7 +212,7 @@ class BaseClient(BaseLocker):
         enter_block(request)
         process.start(request)
 
-    def _current_lock(self, kind: type[T]) -> T:
+    def _current_lock[T](self, kind: type[T]) -> T:
         for lock in decorated_locks.get():
             if lock._client is self and isinstance(lock, kind):
                 return lock

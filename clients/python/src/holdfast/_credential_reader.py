@@ -9,14 +9,11 @@ import ssl
 import threading
 import time
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from ._clock import CLOCK_CHECK_INTERVAL
 from ._errors import logger
 from ._settings import Credentials
 from ._thread_cache import ThreadCache, are_threads_greenlets
-
-T = TypeVar("T")
 
 # How many intervals a call waits, with and without a previous result. A pause of the process uses up only one.
 _WAITS = 2
@@ -64,7 +61,7 @@ class _Read:
         self.is_overdue = False
 
 
-class _Reader(Generic[T]):
+class _Reader[T]:
     """It has no mutex, because a signal handler may use the client. A race only starts an additional read."""
 
     def __init__(self, description: str, load: Callable[[], T], threads: ThreadCache, *, previous: T | None) -> None:

@@ -15,7 +15,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Generator
-from typing import Any, TypeVar
+from typing import Any
 
 from ._clock import now
 from ._credential_reader import CredentialReader
@@ -25,15 +25,13 @@ from ._http import Connection
 from ._readiness import wait_until_readable, wait_until_writable
 from ._settings import Endpoint
 
-T = TypeVar("T")
-
 _BLOCKING_HANDSHAKE_TIMEOUT = 5.0
 # On macOS and Windows, the truststore package has the operating system verify certificates. Elsewhere, OpenSSL does.
 _HAS_NATIVE_VERIFIER = sys.platform in ("darwin", "win32")
 
 # Waits until the next step is possible. Returns False after the given timeout.
-Wait = Callable[[float], bool]
-Steps = Generator[Wait, None, T]
+type Wait = Callable[[float], bool]
+type Steps[T] = Generator[Wait, None, T]
 
 
 class Dial:

@@ -14,7 +14,7 @@ from ._inspection import read_call
 from ._request import Request
 from ._transport import Json, Transport
 
-ErrorHandler = Callable[[Exception], object]
+type ErrorHandler = Callable[[Exception], object]
 
 # A campaign that lasted this long was healthy, so the backoff starts over.
 _STABLE_AFTER = 60.0
@@ -75,7 +75,7 @@ def leader_in(lock: Json) -> Leader | None:
     return None
 
 
-def leaders(transport: Transport, name: str, cancellation: Cancellation) -> Generator[Leader | None, None, None]:
+def leaders(transport: Transport, name: str, cancellation: Cancellation) -> Generator[Leader | None]:
     """Yields the current leader and each change, until it is canceled.
 
     Events only say when to read the lock again. A slow consumer or a broken stream therefore skips to the current
@@ -84,7 +84,7 @@ def leaders(transport: Transport, name: str, cancellation: Cancellation) -> Gene
     call = read_call(name)
     events = "/v1/events?" + urllib.parse.urlencode({"lock": name, "state": "false"}, quote_via=urllib.parse.quote)
 
-    def changes() -> Generator[None, None, None]:
+    def changes() -> Generator[None]:
         failures = 0
         while True:
             # This read also finds a node that responds, and raises if the key is denied.

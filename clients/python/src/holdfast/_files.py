@@ -9,12 +9,10 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Generic, TypeVar
 
 from ._errors import logger
 
-FilePath = str | os.PathLike[str]
-T = TypeVar("T")
+type FilePath = str | os.PathLike[str]
 
 # Matches an access key, a JWT, or PEM as text or in base64.
 _SECRET = re.compile(r"hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN|LS0tLS1CRUdJT")
@@ -32,7 +30,7 @@ class Source:
     content: bytes = field(repr=False)
 
     @staticmethod
-    def open(option: str, given: FilePath, *, hides_path: bool = False) -> "Source":
+    def open(option: str, given: FilePath, *, hides_path: bool = False) -> Source:
         # A file may have a name that resembles a secret, as long as no message quotes it.
         if _SECRET.search(os.fspath(given)) and not (hides_path and os.path.exists(given)):
             raise ValueError(f"{option} must be the name of a file, not its content")
@@ -42,7 +40,7 @@ class Source:
         source = Source(f"{'the file' if hides_path else path} in {option}", path, b"").reread()
         return source if path.is_file() else replace(source, path=None)
 
-    def reread(self) -> "Source":
+    def reread(self) -> Source:
         if self.path is None:
             return self
         try:
@@ -65,7 +63,7 @@ class Source:
         return self.description
 
 
-class Reloading(Generic[T]):
+class Reloading[T]:
     """A value that follows its files. It has no mutex, which a fork could leave locked.
 
     `parse` raises ValueError for invalid content.

@@ -8,8 +8,6 @@ A handshake costs as much CPU time as several calls, and in a busy process even 
 is slow. While freed connections keep the queue moving, only the network's round trip justifies more than one at a time.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from collections import deque

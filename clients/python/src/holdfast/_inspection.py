@@ -8,7 +8,7 @@ from typing import Any
 from ._errors import HoldfastError
 from ._transport import Call, Json, lock_path
 
-Reader = Callable[[Call], Json]
+type Reader = Callable[[Call], Json]
 
 _PAGE_SIZE = 1000
 _NEEDS_PAGES = "listing all holders and waiters of a lock needs release 2.0.0 or later: upgrade every node"

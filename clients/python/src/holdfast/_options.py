@@ -59,7 +59,8 @@ class RunOptions(HoldOptions, total=False):
 class ScheduleOptions(RunOptions, total=False):
     """The options of `schedule`."""
 
-    time_zone: "str | ZoneInfo"
+    # The check for unknown options evaluates these annotations, and `ZoneInfo` is not imported at run time.
+    time_zone: "str | ZoneInfo"  # noqa: UP037
     """The cron expression's time zone, or its IANA name. Default: UTC."""
     catch_up: Duration | None
     """A starting scheduler executes the latest run if that was due within this time."""

@@ -4,8 +4,6 @@ All of this runs on the request's thread, and `_renewal` has the steps that a se
 `docs/guides/writing-a-client.md` explains the rules.
 """
 
-from __future__ import annotations
-
 import math
 import queue
 import secrets

@@ -1,7 +1,5 @@
 """Renews and releases a lease, whether it is that of a lock or a session. All of this runs on the request's thread."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 from abc import ABC, abstractmethod

@@ -53,11 +53,11 @@ class QueuePosition:
     """1 is next. It is None for a multi-lock, which waits in no single queue."""
 
 
-QueueHandler = Callable[[QueuePosition], object]
+type QueueHandler = Callable[[QueuePosition], object]
 
 
 @contextlib.contextmanager
-def logging_handler_failure(request: "Request") -> Iterator[None]:
+def logging_handler_failure(request: Request) -> Iterator[None]:
     """Keeps an exception of `on_queued` from ending the wait."""
     try:
         yield
@@ -65,7 +65,7 @@ def logging_handler_failure(request: "Request") -> Iterator[None]:
         logger.exception("on_queued failed for %s", request.subject)
 
 
-def open_requests() -> list["Request"]:
+def open_requests() -> list[Request]:
     """Returns the requests of all clients in this process that are not cleaned up."""
     return [activity for activity in open_activities() if isinstance(activity, Request)]
 
@@ -150,7 +150,7 @@ class Request(Activity):
         self.check()
         super().start(threads)
 
-    def waits_for_own(self, other: "Request") -> bool:
+    def waits_for_own(self, other: Request) -> bool:
         """Whether this conflicts with the request of an enclosing block. Locks are not reentrant."""
         if set(self.names).isdisjoint(other.names):
             return False

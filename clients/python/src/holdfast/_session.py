@@ -48,14 +48,14 @@ class SessionRequest(Request):
     def tokens(self) -> dict[str, int]:
         return {}
 
-    def activities(self) -> list["MemberRequest"]:
+    def activities(self) -> list[MemberRequest]:
         """Returns the members."""
         return list(self._members)
 
     def parts(self) -> Iterable[Activity]:
         return self.activities()
 
-    def holders(self) -> dict[int, "MemberRequest"]:
+    def holders(self) -> dict[int, MemberRequest]:
         return self._holders.copy()
 
     def holder_count(self) -> int:
@@ -89,7 +89,7 @@ class SessionRequest(Request):
 
     # The members come and go.
 
-    def enroll(self, member: "MemberRequest") -> None:
+    def enroll(self, member: MemberRequest) -> None:
         # After a fork the mutex may be held by a thread that no longer exists, so look before taking it.
         self.check_open()
         with self._state_mutex:
@@ -97,7 +97,7 @@ class SessionRequest(Request):
             self._members.add(member)
             self._dependents.add(member)
 
-    def admit(self, member: "MemberRequest", tokens: Iterable[int]) -> None:
+    def admit(self, member: MemberRequest, tokens: Iterable[int]) -> None:
         """Lets the renewals extend a new grant. Raises LockLost if one of them has overtaken it with its loss."""
         with self._state_mutex:
             for token in tokens:
@@ -110,18 +110,18 @@ class SessionRequest(Request):
         for token in tokens:
             self._holders.pop(token, None)
 
-    def retain(self, member: "MemberRequest") -> bool:
+    def retain(self, member: MemberRequest) -> bool:
         """Keeps the session open for a release. Returns False if the end of the session releases the lock instead."""
         with self._state_mutex:
             if is_alive := self.is_alive():
                 self._dependents.add(member)
             return is_alive
 
-    def remove_dependent(self, member: "MemberRequest") -> None:
+    def remove_dependent(self, member: MemberRequest) -> None:
         self._dependents.discard(member)
         self._finish_if_idle()
 
-    def forget(self, member: "MemberRequest") -> None:
+    def forget(self, member: MemberRequest) -> None:
         # A session that is ending must still wait for the work that the member has left in other threads.
         if self.is_alive():
             self._members.discard(member)

@@ -1,7 +1,5 @@
 """The calls of a session, and those of its members. `docs/reference/client-protocol.md` explains the rules."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import secrets

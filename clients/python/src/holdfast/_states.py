@@ -12,7 +12,6 @@ WORKING until it has.
 
 from collections.abc import Mapping, Set
 from enum import Enum, IntEnum, auto
-from typing import TypeVar
 
 
 class ClientState(IntEnum):
@@ -101,10 +100,8 @@ _TRANSITIONS: Mapping[Enum, Set[Enum]] = {
     WorkerState.ENDED: set(),
 }
 
-State = TypeVar("State", CallerState, ProtocolState, WorkerState)
 
-
-def transition(current: State, *, to: State) -> State:
+def transition[State: (CallerState, ProtocolState, WorkerState)](current: State, *, to: State) -> State:
     """Checks a transition, and returns the new state. A signal handler may just have made the same transition."""
     if to is not current and to not in _TRANSITIONS[current]:
         raise AssertionError(f"there is no transition from {current} to {to}")

@@ -4,14 +4,11 @@
 throughput of a client that takes many short locks.
 """
 
-from __future__ import annotations
-
 import inspect
 import queue
 import sys
 import threading
 from collections.abc import Callable
-from typing import TypeAlias
 
 from ._errors import logger
 
@@ -19,7 +16,7 @@ from ._errors import logger
 _IDLE_LIMIT = 0.1
 
 # None tells the thread to end.
-Inbox: TypeAlias = "queue.SimpleQueue[Callable[[], None] | None]"
+type Inbox = queue.SimpleQueue[Callable[[], None] | None]
 
 _has_warned_of_gevent = False
 

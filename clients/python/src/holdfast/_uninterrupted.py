@@ -4,14 +4,11 @@ import asyncio
 import contextlib
 import sys
 from collections.abc import Awaitable
-from typing import TypeVar
 
 from ._errors import ClientClosed, LockLost, logger
 
-T = TypeVar("T")
 
-
-async def uninterrupted(awaitable: Awaitable[T]) -> T:
+async def uninterrupted[T](awaitable: Awaitable[T]) -> T:
     """Returns the result of `awaitable`, and postpones any cancellation of the caller until that step has ended.
 
         await holdfast.uninterrupted(asyncio.to_thread(write_batch, lock))
@@ -31,7 +28,7 @@ async def uninterrupted(awaitable: Awaitable[T]) -> T:
     raise cancellation
 
 
-async def _wait(step: asyncio.Future[T]) -> asyncio.CancelledError | None:
+async def _wait[T](step: asyncio.Future[T]) -> asyncio.CancelledError | None:
     """Waits until the step has ended, or returns the cancellation that came first."""
     try:
         await asyncio.wait([step])
@@ -46,7 +43,7 @@ def anyio_shield() -> contextlib.AbstractContextManager[object]:
     return contextlib.nullcontext() if anyio is None else anyio.CancelScope(shield=True)
 
 
-def _log_failure(step: asyncio.Future[T]) -> None:
+def _log_failure[T](step: asyncio.Future[T]) -> None:
     error = None if step.cancelled() else step.exception()
     # `lock.check()` raises these two in a step that stops as it was asked to.
     if error is not None and not isinstance(error, LockLost | ClientClosed):

@@ -7,14 +7,12 @@ the next call would commit. So a call that has raised or was interrupted is the 
 catches its errors never fails, so a thread is also replaced once it has reached a maximum age.
 """
 
-from __future__ import annotations
-
 import contextvars
 import queue
 import sys
 import threading
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 from ._clock import now
 from ._errors import logger
@@ -22,7 +20,7 @@ from ._garbage import collector
 from ._worker import Worker, WorkRequest
 
 # None tells the reader that the worker has ended.
-Inbox: TypeAlias = "queue.SimpleQueue[WorkRequest | None]"
+type Inbox = queue.SimpleQueue[WorkRequest | None]
 
 _THREAD_AGE_MAX = 30.0
 

@@ -11,7 +11,6 @@ import threading
 from abc import abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from contextvars import ContextVar
-from typing import Generic, TypeVar
 
 from ._activity import Activity
 from ._clock import now
@@ -55,13 +54,11 @@ class WorkRequest(Request):
         raise RuntimeError(message) from error
 
 
-RequestT = TypeVar("RequestT", bound=WorkRequest)
-
 # The request whose work the current code is part of. The tasks that the work starts inherit it.
 current_work: ContextVar[WorkRequest | None] = ContextVar("holdfast_work", default=None)
 
 
-class Worker(Activity, Generic[RequestT]):
+class Worker[RequestT: WorkRequest](Activity):
     is_continuous = True
 
     # The interface sets these. `launch` must not block, and must lead to one call of `end_work`.

@@ -15,7 +15,7 @@ class Request(http.server.BaseHTTPRequestHandler):
 
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
-    server: "Stub"
+    server: Stub
 
     @property
     def connection_number(self) -> int:

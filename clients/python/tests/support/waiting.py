@@ -5,17 +5,15 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Any, TypeVar
+from typing import Any
 
 import holdfast
-
-T = TypeVar("T")
 
 TIMEOUT = 60.0
 _POLL_INTERVAL = 0.01
 
 
-def until(condition: Callable[[], T]) -> T:
+def until[T](condition: Callable[[], T]) -> T:
     """Returns the first true result of `condition`."""
     deadline = time.monotonic() + TIMEOUT
     while not (result := condition()):
@@ -24,7 +22,7 @@ def until(condition: Callable[[], T]) -> T:
     return result
 
 
-async def until_async(condition: Callable[[], T]) -> T:
+async def until_async[T](condition: Callable[[], T]) -> T:
     """Like `until`, but lets the event loop run. It uses no thread that a lock's release could wait for."""
     deadline = time.monotonic() + TIMEOUT
     while not (result := condition()):
@@ -49,7 +47,7 @@ def wait_for_collections() -> None:
     until(lambda: all(thread.name != "holdfast garbage collector" for thread in threading.enumerate()))
 
 
-def in_thread(function: Callable[..., T], *args: Any, **kwargs: Any) -> Future[T]:
+def in_thread[T](function: Callable[..., T], *args: Any, **kwargs: Any) -> Future[T]:
     """Calls a function in a daemon thread, which cannot keep pytest alive after a failure."""
     future: Future[T] = Future()
 

@@ -98,7 +98,7 @@ class MultiprocessingJob(Job):
             del _this_thread.job
 
 
-Work = Job | threading.Thread
+type Work = Job | threading.Thread
 
 _UNKNOWN_ORIGIN = Origin(frozenset(), is_complete=False)
 _origin: ContextVar[Origin] = ContextVar("holdfast_origin")
