@@ -1,5 +1,6 @@
 // The table of test suites. A suite is a subject, and says which programs its tests need. The tier of a test file is in
 // its name (files.mjs). Suites start in the order of the table.
+import { spawnSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { run } from '../system-packages.mjs'
 import {
@@ -71,6 +72,17 @@ const python = pythonPackages(condaPython, {
   name: 'holdfast-python/venv',
   manifest: 'clients/python/tests/requirements.txt',
 })
+/**
+ * The examples and several tests run the client with the `python3` in PATH. Debian's is too old for it.
+ * @type {import('./needs.mjs').Need}
+ */
+const pythonInPath = {
+  obstacle() {
+    const { status } = spawnSync('python3', ['-c', 'import sys; sys.exit(sys.version_info < (3, 15))'])
+    return status === 0 ? null : 'it needs Python 3.15 or later as python3 in PATH'
+  },
+  install: async () => {},
+}
 const chromium = debian('chromium', process.env.CHROMIUM ?? '/usr/bin/chromium')
 const helm = conda('holdfast-helm', 'helm', ['kubernetes-helm=4', 'kubernetes-client'])
 const namespaces = [debian('nftables', 'nft'), debian('iproute2', 'ip')].map(optional)
@@ -102,7 +114,8 @@ export const suites = [
     directory: '',
     needs: [
       linux,
-      ...['tini', 'curl', 'jq', 'python3', 'openssl', 'busybox'].map((name) => debian(name)),
+      pythonInPath,
+      ...['tini', 'curl', 'jq', 'openssl', 'busybox'].map((name) => debian(name)),
       debian('redis-tools', 'redis-cli'),
       debian('rust-coreutils', 'coreutils'),
       debian('openssh-client', 'ssh-agent'),
@@ -128,7 +141,7 @@ export const suites = [
     releaseNeeds: [
       linux,
       releases,
-      debian('python3'),
+      pythonInPath,
       python,
       javaClient,
       go,
@@ -416,7 +429,7 @@ export const suites = [
       conda('holdfast-deploy', 'docker-compose', ['docker-compose']),
       conda('holdfast-kubernetes', 'kubelet', ['kubernetes-server=1.34', 'kubernetes-client=1.34', 'etcd', 'coredns']),
       unpackedDebian('holdfast-containerd', ['containerd', 'runc', 'containernetworking-plugins']),
-      ...[debian('nftables', 'nft'), debian('python3'), go, javaClient],
+      ...[debian('nftables', 'nft'), pythonInPath, go, javaClient],
       ...[debian('bubblewrap', 'bwrap'), debian('iproute2', 'ip'), debian('socat'), debian('curl'), debian('tini')],
       debian('redis-tools', 'redis-cli'),
     ],
@@ -478,7 +491,7 @@ export const suites = [
     part: 'search',
     program: 'test/chaos/main.js',
     args: ['--minutes', '2'],
-    needs: [...namespaces, debian('python3')],
+    needs: [...namespaces, pythonInPath],
     phase: 'deadlines',
     coverage: false,
   },
@@ -504,7 +517,7 @@ export const suites = [
     about: 'the simulator, the properties, the explorer and chaos with fresh seeds, for a given time',
     program: 'test/hunt/main.js',
     tier: 'none',
-    needs: [...namespaces, ...[debian('python3'), postgresql, debian('redis-server')].map(optional)],
+    needs: [...namespaces, ...[postgresql, debian('redis-server')].map(optional)],
     phase: 'deadlines',
     coverage: false,
   },

@@ -77,7 +77,7 @@ function chaosSearch(huntMinutes: number): Search {
     name: 'chaos',
     unit: 'runs',
     isAlone: true,
-    obstacle: isTooShort ? tooShort : canRun('python3') ? null : 'python3 is missing',
+    obstacle: isTooShort ? tooShort : hasSupportedPython() ? null : 'it needs Python 3.15 or later as python3 in PATH',
     omissions() {
       const why = whyNoNamespaces()
       return why === null ? [] : [`no packets were dropped and no disk was filled, because namespaces fail: ${why}`]
@@ -93,6 +93,10 @@ function chaosSearch(huntMinutes: number): Search {
       }
     },
   }
+}
+
+function hasSupportedPython(): boolean {
+  return spawnSync('python3', ['-c', 'import sys; sys.exit(sys.version_info < (3, 15))']).status === 0
 }
 
 function canRun(program: string): boolean {
