@@ -343,7 +343,10 @@ export const suites = [
     directory: 'redis/',
     needs: [debian('redis-server')],
     releaseNeeds: [
-      conda('holdfast-python/redis', 'python', ['python=3.13', 'redis-py=7', 'django-redis']),
+      pythonPackages(condaPython, {
+        name: 'holdfast-python/venv-redis',
+        manifest: 'test/redis/packages/requirements.txt',
+      }),
       debianLibraries([
         'python3-redis',
         'python3-django-redis',

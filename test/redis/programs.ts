@@ -15,12 +15,12 @@ const jars = join(root, 'node_modules/.cache/holdfast-redis-java/*')
 const goFlags = `-gcflags='github.com/redis/...=-N -l'`
 const javaFlags = '-XX:TieredStopAtLevel=1 -Xshare:auto -XX:+UseSerialGC -XX:-UsePerfData'
 
-/** Debian's Python matches Debian's libraries, unlike others in PATH. `currentPython` has the libraries of conda-forge. */
+/** Debian's Python matches Debian's libraries, unlike others in PATH. `currentPython` has the libraries from PyPI. */
 const interpreters = {
   sh: ['bash', '-ec'],
   js: [process.execPath, '--input-type=module', '-e'],
   python: ['/usr/bin/python3', '-u', '-c'],
-  currentPython: [join(root, 'node_modules/.cache/holdfast-python/redis/bin/python'), '-u', '-c'],
+  currentPython: [join(root, 'node_modules/.cache/holdfast-python/venv-redis/bin/python'), '-u', '-c'],
   php: ['php', '-d', 'error_reporting=E_ALL&~E_DEPRECATED', '-r'],
   ruby: ['ruby', '-e', '$stdout.sync = true', '-e'],
   // Go and Java compile only files.
