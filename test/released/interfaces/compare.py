@@ -6,9 +6,17 @@ from collections.abc import Iterator
 import griffe
 
 
+class ImplicitGenericBase(griffe.Extension):
+    """`class Result[T]` inherits from `Generic` as `class Result(Generic[T])` does, but Griffe sees only written bases."""
+
+    def on_class_instance(self, *, cls: griffe.Class, **_: object) -> None:
+        if cls.type_parameters:
+            cls.bases.append("typing.Generic")
+
+
 def load(directory: str) -> griffe.Module:
-    # The extension turns `**options: Unpack[LockOptions]` into parameters, which can then be compared.
-    extensions = griffe.load_extensions("unpack_typeddict")
+    # The first extension turns `**options: Unpack[LockOptions]` into parameters, which can then be compared.
+    extensions = griffe.load_extensions("unpack_typeddict", ImplicitGenericBase())
     return griffe.load("holdfast", search_paths=[directory], extensions=extensions, allow_inspection=False)
 
 
