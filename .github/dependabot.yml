@@ -45,12 +45,6 @@ updates:
     directory: /clients/java
     schedule:
       interval: monthly
-    ignore:
-      # Later versions do not run on Java 17.
-      - dependency-name: 'com.google.errorprone:*'
-      # Later versions need Maven 3.9, and Debian 12 has 3.8.
-      - dependency-name: 'org.apache.maven.plugins:maven-source-plugin'
-      - dependency-name: 'org.apache.maven.plugins:maven-surefire-plugin'
 
   - package-ecosystem: github-actions
     directories: [/, /.github/actions/*]
