@@ -35,6 +35,8 @@ updates:
         versions: ['>=8']
       - dependency-name: light-my-request
       - dependency-name: '@fastify/static'
+      # Later builds rename functions that the Lua sandbox calls.
+      - dependency-name: wasmoon-lua5.1
 
   - package-ecosystem: pip
     directory: /clients/python/tests
