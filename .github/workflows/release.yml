@@ -31,7 +31,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
-      - run: python3 -m pip install 'flit-core>=3.11,<5'
+      - run: python3 -m pip install 'flit-core>=4.2,<5'
       - run: npm ci
       - name: Check that every package has the version of the tag
         run: npm run set-version -- --check "${GITHUB_REF_NAME#v}"
