@@ -1,4 +1,4 @@
-// Builds the application and starts its replicas. It needs Maven and a JDK, 17 or later.
+// Builds the application and starts its replicas. It needs Maven 3.10 and JDK 25, or later versions.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'

@@ -81,7 +81,7 @@ function describeArtifacts({ node, ...others }) {
     jar: {
       prefix: `java/holdfast-client-${version}`,
       build: [process.execPath, 'scripts/pack/java.mjs'],
-      check: () => requireProgram('Maven and a JDK, 17 or later', 'mvn', '--version'),
+      check: () => requireProgram('Maven and a JDK, 25 or later', 'mvn', '--version'),
     },
     // Helm gives the archive the same name as the npm tarball of the server, so it gets a directory of its own.
     chart: {

@@ -1,7 +1,7 @@
 // Checks that the Java client keeps many locks for a long time, in a small heap and beside a saturated common pool.
 import t from 'tap'
 import { setTimeout } from 'node:timers/promises'
-import { compile, jdk, readProgram, startProgram } from './java.ts'
+import { compile, readProgram, startProgram } from './java.ts'
 import { startTlsCluster } from './tls-cluster.ts'
 
 t.setTimeout(1_200_000)
@@ -13,7 +13,7 @@ t.test('128 MiB keep 2,000 locks for five minutes over TLS, through a leader kil
   const { leader, env } = await startTlsCluster(t)
   // With two cores, CompletableFuture would not use the common pool.
   const flags = ['-Xmx128m', '-XX:+ExitOnOutOfMemoryError', '-Djava.util.concurrent.ForkJoinPool.common.parallelism=4']
-  const { child, nextLine } = startProgram(t, [jdk(17).java, ...flags, '-cp', classPath, 'ManyLocks'], env)
+  const { child, nextLine } = startProgram(t, ['java', ...flags, '-cp', classPath, 'ManyLocks'], env)
   t.equal(await nextLine(), 'holding 2000 locks')
   await setTimeout(60_000)
   await (await leader()).kill()

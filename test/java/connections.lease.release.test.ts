@@ -1,12 +1,12 @@
-// Runs the Java client through every connection case on both runtimes, and through the scenario behind nginx.
+// Runs the Java client through every connection case, and through the scenario behind nginx.
 import t from 'tap'
 import { execFileSync } from 'node:child_process'
-import { delimiter, dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { runConnectionCases } from '../conformance/external/connections/driver.ts'
 import { runBehindNginx } from '../conformance/external/connections/nginx.ts'
 import { startTestbed } from '../conformance/external/driver.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { adapter, jdk } from './java.ts'
+import { adapter } from './java.ts'
 
 t.setTimeout(1_800_000)
 const timeout = 600_000
@@ -18,12 +18,10 @@ function trustInJvm(caFile: string): Record<string, string> {
   return { JAVA_TOOL_OPTIONS: `-Djavax.net.ssl.trustStore=${store} -Djavax.net.ssl.trustStorePassword=changeit` }
 }
 
-for (const { major, java } of [jdk(17), jdk(25)])
-  t.test(`the client passes every case on Java ${major}`, { timeout }, async (t) => {
-    const command = ['env', `PATH=${dirname(java)}${delimiter}${process.env['PATH']}`, ...adapter.command]
-    const trustStores = { "the JVM's trust store": trustInJvm }
-    await runConnectionCases(t, await startTestbed(t), { ...adapter, command, trustStores })
-  })
+t.test('the client passes every case', { timeout }, async (t) => {
+  const trustStores = { "the JVM's trust store": trustInJvm }
+  await runConnectionCases(t, await startTestbed(t), { ...adapter, trustStores })
+})
 
 t.test('the client outlasts a leader kill and a new certificate behind nginx', { timeout }, (t) =>
   runBehindNginx(t, [adapter]),

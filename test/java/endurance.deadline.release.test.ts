@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises'
 import { root } from '../support/compiled.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { startDistantLink } from './distant-link.ts'
-import { compile, jdk, quickStart, readProgram, run, startProgram } from './java.ts'
+import { compile, quickStart, readProgram, run, startProgram } from './java.ts'
 import { startTlsCluster } from './tls-cluster.ts'
 
 t.setTimeout(1_200_000)
@@ -18,7 +18,7 @@ const classPath = await compile(t, {
 t.test('128 MiB are enough for 1,500 waiters over TLS', { ...options }, async (t) => {
   const { read, env } = await startTlsCluster(t)
   const flags = ['-Xmx128m', '-XX:+ExitOnOutOfMemoryError', '-cp', classPath]
-  const { child, nextLine } = startProgram(t, [jdk(17).java, ...flags, 'ManyWaiters', '1500'], env)
+  const { child, nextLine } = startProgram(t, ['java', ...flags, 'ManyWaiters', '1500'], env)
   // Waiters take turns on fewer connections at first, so the heap is fullest after several polls.
   const haveWaited = async (): Promise<boolean> => {
     const { queueLength, queue } = await read('locks/hot')
@@ -38,7 +38,7 @@ t.test('1,000 waiters stay queued through a leader kill, at a round trip of 100 
     cluster.nodes.map((node) => startDistantLink(t, node.url, () => node === victim || isKilled)),
   )
   const variables = { ...env, HOLDFAST_ENDPOINTS: ports.map((port) => `https://127.0.0.1:${port}`).join() }
-  startProgram(t, [jdk(17).java, '-cp', classPath, 'ManyWaiters', '1000'], variables)
+  startProgram(t, ['java', '-cp', classPath, 'ManyWaiters', '1000'], variables)
   const queueLength = async () => (await read('locks/hot', cluster.othersThan(victim)[0]))['queueLength'] ?? null
   await until('all waiters are queued', async () => (await queueLength()) === 1000, 500)
 
@@ -53,7 +53,7 @@ t.test('1,000 waiters stay queued through a leader kill, at a round trip of 100 
 t.test('virtual threads keep their locks while their carriers are busy', { ...options }, async (t) => {
   const env = { HOLDFAST_ENDPOINTS: (await ProcessCluster.start(t, 1)).node('n1').url }
   const flags = [...quickStart, '-Djdk.virtualThreadScheduler.parallelism=1', '-cp', classPath]
-  const output = await run([jdk(25).java, ...flags, 'test/java/programs/VirtualThreads.java'], root, env)
+  const output = await run(['java', ...flags, 'test/java/programs/VirtualThreads.java'], root, env)
   t.equal(output, '500 callers kept their locks\n')
 })
 
@@ -61,7 +61,7 @@ t.test('the client follows the leader, and leaves a frozen node within 2.5 s', {
   const cluster = await ProcessCluster.start(t, 3)
   const leader = await cluster.leader()
   const env = { HOLDFAST_ENDPOINTS: cluster.othersThan(leader)[0]?.url }
-  const { child, nextLine } = startProgram(t, [jdk(17).java, ...quickStart, '-cp', classPath, 'Pairs'], env)
+  const { child, nextLine } = startProgram(t, ['java', ...quickStart, '-cp', classPath, 'Pairs'], env)
   const acquireMs = async (): Promise<number> => {
     child.stdin.write('\n')
     return Number((await nextLine()) ?? Number.NaN)

@@ -12,7 +12,7 @@ import { printedCode } from '../support/docs/printed.ts'
 import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { copyClient, jdk, quickStart, readProgram, run, startProgram, version } from './java.ts'
+import { copyClient, quickStart, readProgram, run, startProgram, version } from './java.ts'
 
 t.setTimeout(1_800_000)
 const options = { timeout: 900_000 }
@@ -75,49 +75,48 @@ t.test('the release has the same jar, with its POM, sources and Javadoc', { ...o
   t.notMatch(readFileSync(`${base}.pom`, 'utf8'), /<artifactId>(gson|httpcore5)</)
 })
 
-for (const { major, java } of [jdk(17), jdk(25)]) {
-  const command = [java, ...quickStart, '-cp', [join(project, 'target/classes'), join(libraries, '*')].join(delimiter)]
+const command = ['java', ...quickStart, '-cp', [join(project, 'target/classes'), join(libraries, '*')].join(delimiter)]
 
-  t.test(`the programs run on Java ${major}`, { ...options }, async (t) => {
-    const { env } = await startServers(t)
-    t.match(await run([...command, 'Invoices'], project, env), /^sending invoices with fencing token \d{16}\n$/)
+t.test('the programs run', { ...options }, async (t) => {
+  const { env } = await startServers(t)
+  t.match(await run([...command, 'Invoices'], project, env), /^sending invoices with fencing token \d{16}\n$/)
 
-    const { child, nextLine } = startProgram(t, [...command, 'Guide'], env)
-    let missing = ['importing a.csv', 'leader: 10.0.0.7', 'announcing', 'report for', 'shard 11']
-    missing.push('indexing with fencing token', 'indexers/10.0.0.8 is in zone b')
-    const exit = once(child, 'exit')
-    for (let line = await nextLine(); line !== null; line = await nextLine()) {
-      missing = missing.filter((text) => !line.includes(text))
-      if (missing.length === 0) child.stdin.end()
-    }
-    t.same({ missing, exit: await exit }, { missing: [], exit: [0, null] })
-  })
+  const { child, nextLine } = startProgram(t, [...command, 'Guide'], env)
+  let missing = ['importing a.csv', 'leader: 10.0.0.7', 'announcing', 'report for', 'shard 11']
+  missing.push('indexing with fencing token', 'indexers/10.0.0.8 is in zone b')
+  const exit = once(child, 'exit')
+  for (let line = await nextLine(); line !== null; line = await nextLine()) {
+    missing = missing.filter((text) => !line.includes(text))
+    if (missing.length === 0) child.stdin.end()
+  }
+  t.same({ missing, exit: await exit }, { missing: [], exit: [0, null] })
+})
 
-  t.test(`Spring Boot on Java ${major} drains before it closes its DataSource`, { ...options }, async (t) => {
-    const { env, shipments } = await startServers(t)
-    const read = async (path: string) => (await call(`${env.HOLDFAST_ENDPOINTS}/v1/${path}`, { method: 'GET' })).body
-    const heldMs = async () => ((await read('locks/report'))['holders'] as { heldMs: number }[])[0]?.heldMs ?? Infinity
-    const phaseTimeout = { SPRING_LIFECYCLE_TIMEOUTPERSHUTDOWNPHASE: '1s' }
-    const { child, nextLine } = startProgram(t, [...command, 'Application'], { ...env, ...phaseTimeout })
-    t.equal(await nextLine(), 'started')
-    child.kill('SIGTERM')
-    t.equal(await nextLine(), 'shutting down')
-    const before = await heldMs()
-    await until("the drain outlasts Spring's timeout", async () => (await heldMs()) > before + 3000, 500)
-    child.stdin.end()
-    t.equal(await nextLine(), 'finished')
-    while ((await nextLine()) !== null);
-    t.same(await shipments(), [{ id: 3 }])
-    t.match((await read('jobs/report'))['runs'], [{ state: 'done' }])
-  })
-}
+t.test('Spring Boot drains before it closes its DataSource', { ...options }, async (t) => {
+  const { env, shipments } = await startServers(t)
+  const read = async (path: string) => (await call(`${env.HOLDFAST_ENDPOINTS}/v1/${path}`, { method: 'GET' })).body
+  const heldMs = async () => ((await read('locks/report'))['holders'] as { heldMs: number }[])[0]?.heldMs ?? Infinity
+  const phaseTimeout = { SPRING_LIFECYCLE_TIMEOUTPERSHUTDOWNPHASE: '1s' }
+  const { child, nextLine } = startProgram(t, [...command, 'Application'], { ...env, ...phaseTimeout })
+  t.equal(await nextLine(), 'started')
+  child.kill('SIGTERM')
+  t.equal(await nextLine(), 'shutting down')
+  const before = await heldMs()
+  await until("the drain outlasts Spring's timeout", async () => (await heldMs()) > before + 3000, 500)
+  child.stdin.end()
+  t.equal(await nextLine(), 'finished')
+  while ((await nextLine()) !== null);
+  t.same(await shipments(), [{ id: 3 }])
+  t.match((await read('jobs/report'))['runs'], [{ state: 'done' }])
+})
 
 t.test('the first program runs in a Gradle project', { ...options }, async (t) => {
   const directory = createProject('gradle', {
     'build.gradle': `plugins { id "application" }\napplication { mainClass = "Invoices" }\n${code(/^repositories/)}`,
     'src/main/java/Invoices.java': code(/^import/),
   })
-  const { home, environment } = jdk(25)
+  const environment = join(root, 'node_modules/.cache/holdfast-java/25')
+  const home = join(environment, 'lib/jvm')
   const { url } = (await ProcessCluster.start(t, 1)).node('n1')
   const env = { HOLDFAST_ENDPOINTS: url, JAVA_HOME: home, GRADLE_USER_HOME: temporaryDirectory(t) }
   const gradle = [join(environment, 'bin/gradle'), '--offline', '--no-daemon', '--quiet', 'run']

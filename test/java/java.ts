@@ -17,12 +17,6 @@ export const adapter = { name: 'Java', command: [join(clientDirectory, 'conforma
 /** These flags halve the cost of a short-lived JVM. */
 export const quickStart = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC']
 
-/** The release tier installs the oldest supported release, and the newest with long-term support. */
-export function jdk(major: 17 | 25) {
-  const environment = join(root, `node_modules/.cache/holdfast-java/${major}`)
-  return { major, environment, home: join(environment, 'lib/jvm'), java: join(environment, 'bin/java') }
-}
-
 /** Returns the program's stdout. Rejects with all its output if it fails. */
 export async function run([program = '', ...args]: readonly string[], cwd = root, env: object = {}): Promise<string> {
   const options = { cwd, env: { ...process.env, ...env }, maxBuffer: Infinity }
@@ -52,7 +46,7 @@ export async function compile(
   const files = Object.keys(sources).map((name) => `${name}.java`)
   const classPath = [directory, jar, ...libraries].join(delimiter)
   await run(
-    ['javac', ...quickStart.map((flag) => `-J${flag}`), '--release', '17', '-cp', classPath, '-d', '.', ...files],
+    ['javac', ...quickStart.map((flag) => `-J${flag}`), '--release', '25', '-cp', classPath, '-d', '.', ...files],
     directory,
   )
   return classPath

@@ -3,30 +3,27 @@ import t from 'tap'
 import { writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { jar, jdk, quickStart, readProgram, run } from './java.ts'
+import { jar, quickStart, readProgram, run } from './java.ts'
 import { startTlsCluster } from './tls-cluster.ts'
 
 const timeout = 600_000
 t.setTimeout(timeout)
-const tool = (name: string): string => join(jdk(17).home, 'bin', name)
 
 t.test('the module exports only the API', { timeout }, async (t) => {
-  const description = await run([tool('java'), '-p', jar, '--describe-module', 'holdfast'])
+  const description = await run(['java', '-p', jar, '--describe-module', 'holdfast'])
   t.same(description.match(/^exports .*/gm)?.toSorted(), ['exports holdfast', 'exports holdfast.testing'])
 })
 
-t.test('a linked application takes a lock over TLS, or names the module that it lacks', { timeout }, async (t) => {
+t.test('a linked application takes a lock over TLS', { timeout }, async (t) => {
   const directory = temporaryDirectory(t)
   writeFileSync(join(directory, 'module-info.java'), 'module application { requires holdfast; }')
   writeFileSync(join(directory, 'Linked.java'), readProgram('Linked.java'))
-  await run([tool('javac'), '-p', jar, '-d', 'classes', 'module-info.java', 'Linked.java'], directory)
-  const modules = ['-p', [jar, 'classes'].join(delimiter), '--add-modules', 'application,jdk.crypto.ec']
-  await run([tool('jlink'), ...modules, '--output', 'image'], directory)
+  await run(['javac', '-p', jar, '-d', 'classes', 'module-info.java', 'Linked.java'], directory)
+  const modules = ['-p', [jar, 'classes'].join(delimiter), '--add-modules', 'application']
+  await run(['jlink', ...modules, '--output', 'image'], directory)
 
   const { env } = await startTlsCluster(t)
   const java = [join(directory, 'image/bin/java'), ...quickStart]
   const main = ['-m', 'application/application.Linked']
   t.equal(await run([...java, ...main], directory, env), 'locked\n')
-  const limited = await run([...java, '--limit-modules', 'application', ...main], directory, env)
-  t.match(limited, /add the module jdk\.crypto\.ec/)
 })

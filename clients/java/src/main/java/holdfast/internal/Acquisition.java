@@ -271,11 +271,10 @@ final class Acquisition {
       return;
     }
     Call call = engine.cleanUp(request, engine.timeoutMs);
-    call.onFailure(
-        failure ->
-            engine.log.warn(
-                "cannot withdraw a request for lock \"%s\", so it is left to expire: %s"
-                    .formatted(names.get(0), failure.getMessage())));
+    call.onFailure(failure ->
+        engine.log.warn(
+            "cannot withdraw a request for lock \"%s\", so it is left to expire: %s"
+                .formatted(names.get(0), failure.getMessage())));
     Waits.awaitUninterruptibly(call.done(), WITHDRAWAL_WAIT_MS);
   }
 }

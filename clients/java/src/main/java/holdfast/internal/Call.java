@@ -107,7 +107,7 @@ final class Call {
 
   void whenDone(Runnable listener) {
     // A future would swallow an exception of the listener, which the loop reports.
-    var unused = done.thenRun(() -> loop.execute(listener));
+    var _ = done.thenRun(() -> loop.execute(listener));
   }
 
   void onFailure(Consumer<HoldfastException> listener) {

@@ -32,8 +32,7 @@ import org.jspecify.annotations.Nullable;
  * a blocked call.
  *
  * <p>The JDK's {@code HttpClient} would not do. It cannot reserve a connection for renewals, choose
- * between an old connection and a new one, or try a host's next IP address, and Java 17 cannot
- * close it.
+ * between an old connection and a new one, or try a host's next IP address.
  */
 final class Connection implements AutoCloseable {
   static final int CONNECT_TIMEOUT_MS = 20_000;

@@ -9,7 +9,7 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * An element of DER. Java 17 has no API for OpenSSL's older key formats, which need only this much.
+ * An element of DER. The JDK has no API for OpenSSL's older key formats, which need only this much.
  */
 record Der(int tag, ByteBuffer content) {
   static final int OCTET_STRING = 0x04;

@@ -157,14 +157,13 @@ final class Endpoint {
   }
 
   private void serveWaiters() {
-    dialers.forEach(
-        (priority, dialer) -> {
-          Waiter waiter = dialer.first();
-          while (waiter != null && serveFromIdle(priority, waiter)) {
-            waiter = dialer.first();
-          }
-          dialer.dial();
-        });
+    dialers.forEach((priority, dialer) -> {
+      Waiter waiter = dialer.first();
+      while (waiter != null && serveFromIdle(priority, waiter)) {
+        waiter = dialer.first();
+      }
+      dialer.dial();
+    });
   }
 
   /**

@@ -59,10 +59,9 @@ final class ExitWatcher {
 
   private static boolean isExiting(Thread thread) {
     return Arrays.stream(thread.getStackTrace())
-        .anyMatch(
-            frame ->
-                frame.getClassName().equals(Runtime.class.getName())
-                    && frame.getMethodName().equals("exit"));
+        .anyMatch(frame ->
+            frame.getClassName().equals(Runtime.class.getName())
+                && frame.getMethodName().equals("exit"));
   }
 
   private static void remove(Thread hook) {

@@ -27,9 +27,8 @@ final class Holding {
     try {
       keepers =
           locks.stream()
-              .map(
-                  lock ->
-                      new LockKeeper(engine, lock, options.session(), working, () -> isAbandoned))
+              .map(lock ->
+                  new LockKeeper(engine, lock, options.session(), working, () -> isAbandoned))
               .toList();
       signal =
           new LeaseSignal(
@@ -94,7 +93,7 @@ final class Holding {
     HoldfastException failure = null;
     if (!Waits.awaitUninterruptibly(all, waitMs)) {
       engine.overdueReleases.incrementAndGet();
-      var unused = all.thenRun(engine.overdueReleases::decrementAndGet);
+      var _ = all.thenRun(engine.overdueReleases::decrementAndGet);
       failure =
           new ClusterUnavailableException(
               "outcome_unknown",

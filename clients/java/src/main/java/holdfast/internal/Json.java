@@ -39,14 +39,12 @@ final class Json {
   /** Returns a deep copy of a map, whose values are those that {@link #put} accepts. */
   static Json of(Map<?, ?> map) {
     var json = new Json();
-    map.forEach(
-        (key, value) -> {
-          if (!(key instanceof String name)) {
-            throw new IllegalArgumentException(
-                "invalid metadata: the key " + key + " is not a string");
-          }
-          json.put(name, value);
-        });
+    map.forEach((key, value) -> {
+      if (!(key instanceof String name)) {
+        throw new IllegalArgumentException("invalid metadata: the key " + key + " is not a string");
+      }
+      json.put(name, value);
+    });
     return json;
   }
 
@@ -151,25 +149,22 @@ final class Json {
   }
 
   private static JsonElement toElement(@Nullable Object value) {
-    if (value == null) {
-      return JsonNull.INSTANCE;
-    } else if (value instanceof Json json) {
-      return json.fields;
-    } else if (value instanceof Number number && Double.isFinite(number.doubleValue())) {
-      return new JsonPrimitive(number);
-    } else if (value instanceof Boolean flag) {
-      return new JsonPrimitive(flag);
-    } else if (value instanceof Collection<?> items) {
-      var array = new JsonArray();
-      items.forEach(item -> array.add(toElement(item)));
-      return array;
-    } else if (value instanceof Map<?, ?> map) {
-      return of(map).fields;
-    } else if (value instanceof String text) {
-      return new JsonPrimitive(text);
-    }
-    throw new IllegalArgumentException(
-        "invalid metadata: JSON has no value for the %s %.80s"
-            .formatted(value.getClass().getName(), value));
+    return switch (value) {
+      case null -> JsonNull.INSTANCE;
+      case Json json -> json.fields;
+      case Number number when Double.isFinite(number.doubleValue()) -> new JsonPrimitive(number);
+      case Boolean flag -> new JsonPrimitive(flag);
+      case Collection<?> items -> {
+        var array = new JsonArray();
+        items.forEach(item -> array.add(toElement(item)));
+        yield array;
+      }
+      case Map<?, ?> map -> of(map).fields;
+      case String text -> new JsonPrimitive(text);
+      default ->
+          throw new IllegalArgumentException(
+              "invalid metadata: JSON has no value for the %s %.80s"
+                  .formatted(value.getClass().getName(), value));
+    };
   }
 }

@@ -106,12 +106,11 @@ final class Lease {
   }
 
   void onLoss(Consumer<Loss> listener) {
-    end.onCancel(
-        why -> {
-          if (why instanceof Loss loss) {
-            listener.accept(loss);
-          }
-        });
+    end.onCancel(why -> {
+      if (why instanceof Loss loss) {
+        listener.accept(loss);
+      }
+    });
   }
 
   void lose(String endedBy, String detail) {

@@ -89,12 +89,11 @@ final class LeaseSignal implements StopSignal {
   @Override
   public void onStop(Consumer<? super HoldfastException> callback) {
     requireNonNull(callback);
-    stop.onCancel(
-        reason -> {
-          if (!reason.equals(StopReason.RELEASED)) {
-            engine.threads.callBack(() -> call(callback, reason));
-          }
-        });
+    stop.onCancel(reason -> {
+      if (!reason.equals(StopReason.RELEASED)) {
+        engine.threads.callBack(() -> call(callback, reason));
+      }
+    });
   }
 
   private void call(Consumer<? super HoldfastException> callback, StopReason reason) {

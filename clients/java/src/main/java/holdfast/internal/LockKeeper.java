@@ -83,7 +83,7 @@ final class LockKeeper implements Renewer.Subject {
   /** An abandoned lock in a session would never expire. */
   void releaseIfAbandoned() {
     if (isAbandoned.getAsBoolean()) {
-      var unused = release(RunOutcome.NONE);
+      var _ = release(RunOutcome.NONE);
       leaveSession();
     }
   }

@@ -137,15 +137,14 @@ final class LockReader {
   private static List<Holder> holdersIn(Json page) {
     return page.objects("holders").stream()
         .filter(holder -> !holder.text("mode").equals("resting"))
-        .<Holder>map(
-            holder ->
-                new ListedHolder(
-                    holder.number("token"),
-                    holder.number("sequence"),
-                    sessionOf(holder),
-                    holder.text("owner"),
-                    holder.text("mode"),
-                    holder.object("metadata").toMap()))
+        .<Holder>map(holder ->
+            new ListedHolder(
+                holder.number("token"),
+                holder.number("sequence"),
+                sessionOf(holder),
+                holder.text("owner"),
+                holder.text("mode"),
+                holder.object("metadata").toMap()))
         .toList();
   }
 
@@ -153,13 +152,12 @@ final class LockReader {
   private static List<Contender> stillWaiting(List<Json> waiters, Set<Long> granted) {
     return waiters.stream()
         .filter(waiter -> !granted.contains(waiter.number("sequence")))
-        .<Contender>map(
-            waiter ->
-                new ListedWaiter(
-                    waiter.number("sequence"),
-                    sessionOf(waiter),
-                    waiter.text("owner"),
-                    waiter.text("mode")))
+        .<Contender>map(waiter ->
+            new ListedWaiter(
+                waiter.number("sequence"),
+                sessionOf(waiter),
+                waiter.text("owner"),
+                waiter.text("mode")))
         .toList();
   }
 

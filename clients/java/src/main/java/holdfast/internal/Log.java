@@ -23,12 +23,11 @@ final class Log {
   }
 
   void error(String message, Throwable cause) {
-    mailbox.post(
-        () ->
-            write(
-                Level.ERROR,
-                message + ": " + requireNonNullElse(cause.getMessage(), cause.toString()),
-                cause));
+    mailbox.post(() ->
+        write(
+            Level.ERROR,
+            message + ": " + requireNonNullElse(cause.getMessage(), cause.toString()),
+            cause));
   }
 
   /** Briefly waits for the messages so far, because the JVM may be about to exit. */

@@ -35,7 +35,7 @@ final class ReentryDetector {
 
   /** Attributes a grant to this thread, until the result is closed. */
   Registration register(GrantedLock lock) {
-    var entry = new Entry(Thread.currentThread().getId(), lock.name(), lock.token());
+    var entry = new Entry(Thread.currentThread().threadId(), lock.name(), lock.token());
     held.add(entry);
     return () -> held.remove(entry);
   }
@@ -44,7 +44,7 @@ final class ReentryDetector {
   boolean warnIfHeld(List<String> names) {
     Thread thread = Thread.currentThread();
     for (String name : names) {
-      if (hasAcquired(thread.getId(), name) && claimWarning()) {
+      if (hasAcquired(thread.threadId(), name) && claimWarning()) {
         log.warn(
             "thread \"%s\" waits for lock \"%s\", which it already holds: %s"
                 .formatted(thread.getName(), name, POSSIBLE_CAUSES));

@@ -96,14 +96,13 @@ final class SessionKeeper implements Renewer.Subject {
   }
 
   private SessionKeeper start() {
-    lease.onLoss(
-        loss -> {
-          passOn(loss);
-          if (!engine.terminated.isCanceled()) { // Closing reports the sessions that it leaves.
-            engine.log.warn(new SessionLoss(loss).toException().getMessage());
-          }
-          activity.close();
-        });
+    lease.onLoss(loss -> {
+      passOn(loss);
+      if (!engine.terminated.isCanceled()) { // Closing reports the sessions that it leaves.
+        engine.log.warn(new SessionLoss(loss).toException().getMessage());
+      }
+      activity.close();
+    });
     signal.stop.follow(engine.closing);
     signal.stop.onCancel(reason -> endAfter(users));
     engine.shutdown.addSession(lease);
@@ -211,14 +210,12 @@ final class SessionKeeper implements Renewer.Subject {
   private Call cleanUp(Request request, int retries) {
     // After the deadline, the token may belong to a holder in a rebuilt cluster.
     Call call = engine.cleanUp(request, cluster.isEmpty() ? lease.remainingMs() : Waits.FOREVER_MS);
-    call.onFailure(
-        failure -> {
-          boolean isMoot = failure instanceof RejectionException rejection && rejection.endsLease();
-          if (!isMoot && lease.isHeld()) {
-            engine.loop.schedule(
-                CLEANUP_BACKOFF.delayMs(retries), () -> cleanUp(request, retries + 1));
-          }
-        });
+    call.onFailure(failure -> {
+      boolean isMoot = failure instanceof RejectionException rejection && rejection.endsLease();
+      if (!isMoot && lease.isHeld()) {
+        engine.loop.schedule(CLEANUP_BACKOFF.delayMs(retries), () -> cleanUp(request, retries + 1));
+      }
+    });
     return call;
   }
 
@@ -273,7 +270,7 @@ final class SessionKeeper implements Renewer.Subject {
   }
 
   private void endAfter(Activities activities) {
-    var unused = activities.shutDown().thenRun(this::end);
+    var _ = activities.shutDown().thenRun(this::end);
   }
 
   private void end() {
@@ -289,11 +286,10 @@ final class SessionKeeper implements Renewer.Subject {
         return;
       }
       Call call = cleanUp(Request.delete(path()).inCluster(cluster));
-      call.onFailure(
-          failure ->
-              engine.log.warn(
-                  "cannot close session %s, so it is left to expire: %s"
-                      .formatted(id, failure.getMessage())));
+      call.onFailure(failure ->
+          engine.log.warn(
+              "cannot close session %s, so it is left to expire: %s"
+                  .formatted(id, failure.getMessage())));
       call.whenDone(() -> closed.complete(call.hasSucceeded()));
     }
   }

@@ -218,12 +218,11 @@ final class Supervisor implements Worker {
     }
     Registration activity = tasks.enter();
     try {
-      errors.post(
-          () -> {
-            try (activity) {
-              runOwn(() -> callHandler(handler, error));
-            }
-          });
+      errors.post(() -> {
+        try (activity) {
+          runOwn(() -> callHandler(handler, error));
+        }
+      });
     } catch (OutOfMemoryError e) {
       activity.close();
       throw e;

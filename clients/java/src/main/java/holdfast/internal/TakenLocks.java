@@ -94,13 +94,12 @@ final class TakenLocks {
     long count = renewal.number("lost");
     var notice = new Notice(count, listed, newlyListed >= count - previous.count);
     previous.next = notice;
-    listed.forEach(
-        (token, entry) -> {
-          LockKeeper keeper = locks.get(token);
-          if (keeper != null) {
-            lose(keeper, entry);
-          }
-        });
+    listed.forEach((token, entry) -> {
+      LockKeeper keeper = locks.get(token);
+      if (keeper != null) {
+        lose(keeper, entry);
+      }
+    });
     if (!notice.isComplete) {
       isInDoubt = true;
     }
@@ -126,24 +125,22 @@ final class TakenLocks {
     Call call = engine.transport.send(request, engine.timeoutMs);
     isReading = true;
     call.whenDone(() -> isReading = false);
-    call.onSuccess(
-        response -> {
-          Set<Long> held =
-              response.body().objects("holds").stream()
-                  .map(hold -> hold.number("token"))
-                  .collect(Collectors.toSet());
-          known.stream()
-              .filter(keeper -> !held.contains(keeper.lock.token()))
-              .forEach(keeper -> keeper.lease.lose("", "its session no longer holds it"));
-        });
-    call.onFailure(
-        failure -> {
-          isInDoubt = true; // The next renewal tries again.
-          if (session.lease.isHeld()) {
-            engine.log.warn(
-                "cannot find out which locks session %s has lost: %s"
-                    .formatted(session.id, failure.getMessage()));
-          }
-        });
+    call.onSuccess(response -> {
+      Set<Long> held =
+          response.body().objects("holds").stream()
+              .map(hold -> hold.number("token"))
+              .collect(Collectors.toSet());
+      known.stream()
+          .filter(keeper -> !held.contains(keeper.lock.token()))
+          .forEach(keeper -> keeper.lease.lose("", "its session no longer holds it"));
+    });
+    call.onFailure(failure -> {
+      isInDoubt = true; // The next renewal tries again.
+      if (session.lease.isHeld()) {
+        engine.log.warn(
+            "cannot find out which locks session %s has lost: %s"
+                .formatted(session.id, failure.getMessage()));
+      }
+    });
   }
 }

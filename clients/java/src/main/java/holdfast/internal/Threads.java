@@ -61,16 +61,15 @@ final class Threads {
   }
 
   private void dispatch(Runnable task, Runnable withoutThread) {
-    loop.execute(
-        () -> {
-          try {
-            callbacks.execute(task);
-          } catch (RejectedExecutionException closed) {
-            newThread("callback", task).start();
-          } catch (OutOfMemoryError noThread) {
-            Waits.repeatWhileHeapIsFull(withoutThread);
-          }
-        });
+    loop.execute(() -> {
+      try {
+        callbacks.execute(task);
+      } catch (RejectedExecutionException closed) {
+        newThread("callback", task).start();
+      } catch (OutOfMemoryError noThread) {
+        Waits.repeatWhileHeapIsFull(withoutThread);
+      }
+    });
   }
 
   /**

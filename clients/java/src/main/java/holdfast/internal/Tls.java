@@ -4,7 +4,6 @@ import java.io.IOException;
 import java.net.Socket;
 import java.security.GeneralSecurityException;
 import java.security.KeyStore;
-import java.security.Security;
 import java.security.cert.CertificateExpiredException;
 import java.security.cert.CertificateNotYetValidException;
 import java.security.cert.X509Certificate;
@@ -61,12 +60,10 @@ final class Tls {
       return new Tls(SSLContext::getDefault);
     }
     var cache = new ContextCache();
-    return new Tls(
-        () ->
-            cache.get(
-                new Material(
-                    cas == null ? null : cas.get(),
-                    certificate == null ? null : certificate.get())));
+    return new Tls(() ->
+        cache.get(
+            new Material(
+                cas == null ? null : cas.get(), certificate == null ? null : certificate.get())));
   }
 
   /**
@@ -119,9 +116,6 @@ final class Tls {
       return "the server's certificate is not trusted: set caFile (HOLDFAST_CA_FILE) to its CA ("
           + message
           + ")";
-    } else if (message.contains("handshake_failure")
-        && Security.getProviders("KeyAgreement.ECDH") == null) {
-      return message + "; this Java runtime has no elliptic curves: add the module jdk.crypto.ec";
     } else if (REJECTED.matcher(message).find()
         || (isFirstUseOfTls && RESET.matcher(message).find())) {
       return message + "; " + CLIENT_CERTIFICATE_ADVICE;

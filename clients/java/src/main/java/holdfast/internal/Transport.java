@@ -62,14 +62,13 @@ final class Transport {
     var call = new Call(this, request, clock.now() + timeoutMs, sequence.incrementAndGet());
     threads
         .loop()
-        .execute(
-            () -> {
-              if (isClosed) {
-                call.fail(StopReason.CLOSED.toException());
-              } else {
-                call.enqueue(lanes.computeIfAbsent(request.priority, Lane::new));
-              }
-            });
+        .execute(() -> {
+          if (isClosed) {
+            call.fail(StopReason.CLOSED.toException());
+          } else {
+            call.enqueue(lanes.computeIfAbsent(request.priority, Lane::new));
+          }
+        });
     return call;
   }
 
@@ -132,15 +131,14 @@ final class Transport {
     var closed = new CompletableFuture<Void>();
     threads
         .loop()
-        .execute(
-            () -> {
-              isClosed = true;
-              for (Lane lane : lanes.values()) {
-                lane.calls().forEach(call -> call.fail(StopReason.CLOSED.toException()));
-              }
-              router.close();
-              closed.complete(null);
-            });
+        .execute(() -> {
+          isClosed = true;
+          for (Lane lane : lanes.values()) {
+            lane.calls().forEach(call -> call.fail(StopReason.CLOSED.toException()));
+          }
+          router.close();
+          closed.complete(null);
+        });
     Waits.awaitUninterruptibly(closed, Waits.FOREVER_MS);
   }
 }

@@ -25,7 +25,7 @@ final class Waits {
   /** Returns whether the future has completed in time. */
   static boolean await(CompletableFuture<?> future, long timeoutMs) throws InterruptedException {
     var done = new CountDownLatch(1);
-    var unused = future.whenComplete((value, failure) -> done.countDown());
+    var _ = future.whenComplete((value, failure) -> done.countDown());
     return done.await(timeoutMs, MILLISECONDS);
   }
 

@@ -44,10 +44,9 @@ record WorkResult<T extends @Nullable Object>(
     String code = stop.toException().code();
     boolean isReaction =
         causes(thrown)
-            .anyMatch(
-                cause ->
-                    isInterrupt(cause)
-                        || (cause instanceof HoldfastException e && e.code().equals(code)));
+            .anyMatch(cause ->
+                isInterrupt(cause)
+                    || (cause instanceof HoldfastException e && e.code().equals(code)));
     return isReaction && thrown.getSuppressed().length == 0 ? null : thrown;
   }
 

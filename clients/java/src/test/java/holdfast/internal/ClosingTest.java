@@ -55,7 +55,7 @@ class ClosingTest extends NodeFixture {
     HoldfastClient closing = settings().timeout(Duration.ofSeconds(8)).build();
     try (var log = new LogCapture();
         var batch = new Batch()) {
-      var unused = inThread(() -> closing.mutex("a").tryRunLocked(batch));
+      var _ = inThread(() -> closing.mutex("a").tryRunLocked(batch));
       closing.election("b").start(batch);
       closing.partitionGroup("c", 1).start(batch);
       Worker leader = client.election("d").start(batch);
@@ -113,11 +113,10 @@ class ClosingTest extends NodeFixture {
   void limitEndsADrainInProgress() throws Exception {
     var started = new CompletableFuture<Grant>();
     dueJob(client)
-        .start(
-            run -> {
-              started.complete(run);
-              run.awaitStop();
-            });
+        .start(run -> {
+          started.complete(run);
+          run.awaitStop();
+        });
     started.get();
     Future<?> closed = inThread(Executors.callable(client::close));
     client.closeWithin(Duration.ofMillis(100));

@@ -137,12 +137,11 @@ final class ConformanceCell {
   private static Json summarize(LockSummary lock) {
     List<Json> holders =
         lock.holders().stream()
-            .map(
-                holder ->
-                    new Json()
-                        .put("token", holder.token())
-                        .put("sequence", holder.sequence())
-                        .put("metadata", holder.metadata().isEmpty() ? null : holder.metadata()))
+            .map(holder ->
+                new Json()
+                    .put("token", holder.token())
+                    .put("sequence", holder.sequence())
+                    .put("metadata", holder.metadata().isEmpty() ? null : holder.metadata()))
             .toList();
     return new Json().put("lock", lock.name()).put("holders", holders);
   }

@@ -39,11 +39,10 @@ final class ExitingProgram {
       case "client" -> addHook(client::close);
       case "worker" -> addHook(worker::close);
       default ->
-          addHook(
-              () -> {
-                worker.stop();
-                worker.termination().toCompletableFuture().join();
-              });
+          addHook(() -> {
+            worker.stop();
+            worker.termination().toCompletableFuture().join();
+          });
     }
   }
 

@@ -84,11 +84,10 @@ class FullHeapTest extends NodeFixture {
         client
             .multiLock(pair)
             .withTtl(Duration.ofSeconds(2))
-            .runLocked(
-                grant -> {
-                  hasStarted.set(!FAULTS.get().isEmpty());
-                  FAULTS.get().clear();
-                });
+            .runLocked(grant -> {
+              hasStarted.set(!FAULTS.get().isEmpty());
+              FAULTS.get().clear();
+            });
       } catch (OutOfMemoryError | LockLostException expected) {
         FAULTS.get().clear();
       }
@@ -110,14 +109,13 @@ class FullHeapTest extends NodeFixture {
           client
               .partitionGroup(group, 1)
               .withRetryDelay(Duration.ofMillis(100))
-              .start(
-                  partition -> {
-                    if (calls.incrementAndGet() == 1) {
-                      failReadings(after, 3);
-                    } else {
-                      partition.awaitStop();
-                    }
-                  });
+              .start(partition -> {
+                if (calls.incrementAndGet() == 1) {
+                  failReadings(after, 3);
+                } else {
+                  partition.awaitStop();
+                }
+              });
       trials.add(new Trial(group, calls, worker));
     }
     for (Trial trial : trials) {

@@ -26,13 +26,12 @@ class InspectionTest extends NodeFixture {
   /** Returns a reader that gets these pages, and then the rejection of an older node. */
   private static LockReader readerOf(String... pages) {
     Queue<String> remaining = new ArrayDeque<>(List.of(pages));
-    return new LockReader(
-        request -> {
-          if (remaining.isEmpty()) {
-            throw new RejectionException("invalid_request", "unknown parameter", "");
-          }
-          return Json.parse(remaining.remove());
-        });
+    return new LockReader(request -> {
+      if (remaining.isEmpty()) {
+        throw new RejectionException("invalid_request", "unknown parameter", "");
+      }
+      return Json.parse(remaining.remove());
+    });
   }
 
   private static List<Long> sequences(List<? extends Contender> contenders) {
@@ -50,11 +49,10 @@ class InspectionTest extends NodeFixture {
     var waiter =
         client
             .mutex(name)
-            .withQueueListener(
-                position -> {
-                  queued.complete(position);
-                  throw new IllegalStateException("a failed listener does not end the wait");
-                });
+            .withQueueListener(position -> {
+              queued.complete(position);
+              throw new IllegalStateException("a failed listener does not end the wait");
+            });
     var granted = inThread(() -> waiter.callLocked(grant -> grant.sequence()));
     long sequence = queued.get().sequence();
 

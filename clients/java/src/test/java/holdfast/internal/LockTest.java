@@ -51,10 +51,9 @@ class LockTest extends NodeFixture {
             () ->
                 client
                     .mutex(name)
-                    .runLocked(
-                        grant -> {
-                          throw failure;
-                        })));
+                    .runLocked(grant -> {
+                      throw failure;
+                    })));
     assertEquals(List.of(), node.holders(name));
   }
 
@@ -160,12 +159,11 @@ class LockTest extends NodeFixture {
   void workCannotWaitForItsOwnLock() throws Exception {
     client
         .readLock(name)
-        .runLocked(
-            grant -> {
-              assertThrows(IllegalStateException.class, client.mutex(name)::acquire);
-              assertThrows(IllegalStateException.class, client.multiLock("other", name)::acquire);
-              client.readLock(name).acquire().close();
-            });
+        .runLocked(grant -> {
+          assertThrows(IllegalStateException.class, client.mutex(name)::acquire);
+          assertThrows(IllegalStateException.class, client.multiLock("other", name)::acquire);
+          client.readLock(name).acquire().close();
+        });
     client.mutex(name).acquire().close();
   }
 
@@ -186,12 +184,11 @@ class LockTest extends NodeFixture {
       node.awaitQueue(name, 1);
       String warning = Thread.currentThread().getName() + "\" waits for lock \"" + name;
       Future<Long> closer =
-          inThread(
-              () -> {
-                TestNode.until(() -> log.count(warning) > 0);
-                outer.close();
-                return bystander.get();
-              });
+          inThread(() -> {
+            TestNode.until(() -> log.count(warning) > 0);
+            outer.close();
+            return bystander.get();
+          });
       lock.acquire().close();
       closer.get();
       assertEquals(1, log.count("not reentrant"));
@@ -250,11 +247,10 @@ class LockTest extends NodeFixture {
       // A read of the pipe hangs while this end is open.
       try (var pipe = new RandomAccessFile(file.toFile(), "rw")) {
         assertTrue(reader.mutex(name).tryRunLocked(grant -> {}));
-        TestNode.until(
-            () -> {
-              assertEquals("billing", reader.engine().transport.headers("", 0).get("X-Team"));
-              return log.count("(HOLDFAST_HEADERS_FILE) " + file + " hangs") == 1;
-            });
+        TestNode.until(() -> {
+          assertEquals("billing", reader.engine().transport.headers("", 0).get("X-Team"));
+          return log.count("(HOLDFAST_HEADERS_FILE) " + file + " hangs") == 1;
+        });
         assertEquals(
             1,
             Thread.getAllStackTraces().values().stream()

@@ -130,11 +130,10 @@ class NameCheckTest extends NodeFixture {
     var incident = new Incident();
     var group = client.partitionGroup(name, 1).withErrorHandler(incident::onError);
     incident.assertRecovery(
-        group.start(
-            partition -> {
-              incident.onWork();
-              awaitInterrupt();
-            }));
+        group.start(partition -> {
+          incident.onWork();
+          awaitInterrupt();
+        }));
     assertEquals(List.of(), node.holders(otherName() + "/partitions/0"));
   }
 
@@ -144,11 +143,10 @@ class NameCheckTest extends NodeFixture {
     var election =
         client.election(name).withTtl(Duration.ofSeconds(2)).withErrorHandler(incident::onError);
     incident.assertRecovery(
-        election.start(
-            term -> {
-              incident.onWork();
-              awaitInterrupt();
-            }));
+        election.start(term -> {
+          incident.onWork();
+          awaitInterrupt();
+        }));
   }
 
   @Test

@@ -237,11 +237,10 @@ class SessionTest extends NodeFixture {
         session
             .election(name)
             .withValue("a")
-            .start(
-                term -> {
-                  terms.add(term);
-                  term.awaitStop();
-                });
+            .start(term -> {
+              terms.add(term);
+              term.awaitStop();
+            });
     node.post(terms.take(), "revoke", new Json());
     renew();
     assertEquals(List.of(terms.take().token()), node.holders(name));
@@ -252,7 +251,7 @@ class SessionTest extends NodeFixture {
 
   @Test
   void closingWaitsForTheWorkOfTheSession() throws Exception {
-    var unused = session.mutex(name + "/by hand").acquire();
+    var _ = session.mutex(name + "/by hand").acquire();
     var batch = new Batch();
     Future<Boolean> work = start(batch, name);
     batch.started.take();
@@ -301,18 +300,17 @@ class SessionTest extends NodeFixture {
   void closingFromTheWorkDoesNotWaitForIt() throws Exception {
     session
         .mutex(name)
-        .runLocked(
-            grant -> {
-              session.close();
-              assertTrue(Thread.interrupted());
-              assertEquals(List.of(grant.token()), node.holders(name));
-            });
+        .runLocked(grant -> {
+          session.close();
+          assertTrue(Thread.interrupted());
+          assertEquals(List.of(grant.token()), node.holders(name));
+        });
     TestNode.until(() -> !isOpenInCluster());
   }
 
   @Test
   void closingFromAQueueListenerDoesNotWaitForIt() throws Exception {
-    var unused = session.mutex(name).acquire();
+    var _ = session.mutex(name).acquire();
     var waiter = session.mutex(name).withQueueListener(position -> session.close());
     assertEquals("closed", assertThrows(HoldfastException.class, waiter::acquire).code());
     TestNode.until(() -> !isOpenInCluster());

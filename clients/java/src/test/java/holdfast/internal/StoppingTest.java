@@ -92,11 +92,10 @@ class StoppingTest extends NodeFixture {
     Holding inner = hold(name + "/inner");
     List<Holding> lost = losesOuter ? List.of(inner, outer) : List.of(inner);
     WorkResult<Boolean> result =
-        outer.run(
-            () -> {
-              inner.run(Execution.bind(all -> all.forEach(StoppingTest::lose), lost));
-              return Thread.currentThread().isInterrupted();
-            });
+        outer.run(() -> {
+          inner.run(Execution.bind(all -> all.forEach(StoppingTest::lose), lost));
+          return Thread.currentThread().isInterrupted();
+        });
     assertEquals(losesOuter, result.value());
     assertFalse(Thread.interrupted());
   }
@@ -145,15 +144,14 @@ class StoppingTest extends NodeFixture {
             lose(holding);
             return seen.add(!holding.signal.isActive() && worker.isInterrupted());
           };
-      holding.run(
-          () -> {
-            Future<Boolean> helped = inThread(helper);
-            // A blocking wait would clear the interrupt status.
-            while (seen.size() < 2) {
-              LockSupport.parkNanos(100_000);
-            }
-            return helped;
-          });
+      holding.run(() -> {
+        Future<Boolean> helped = inThread(helper);
+        // A blocking wait would clear the interrupt status.
+        while (seen.size() < 2) {
+          LockSupport.parkNanos(100_000);
+        }
+        return helped;
+      });
       assertEquals(List.of(true, true), List.copyOf(seen));
     }
   }
@@ -170,12 +168,11 @@ class StoppingTest extends NodeFixture {
     try (HeldLock lock = client.mutex(name).acquire()) {
       Thread waiter = Thread.currentThread();
       Future<?> interrupter =
-          inThread(
-              () -> {
-                node.awaitQueue(name, 1);
-                waiter.interrupt();
-                return waiter;
-              });
+          inThread(() -> {
+            node.awaitQueue(name, 1);
+            waiter.interrupt();
+            return waiter;
+          });
       assertThrows(InterruptedException.class, client.mutex(name)::acquire);
       interrupter.get();
       // A request that was merely abandoned would keep its position for a while.
@@ -209,14 +206,13 @@ class StoppingTest extends NodeFixture {
             () ->
                 client
                     .mutex(name)
-                    .runLocked(
-                        grant -> {
-                          client.close();
-                          awaitInterrupt();
-                          Thread.interrupted();
-                          assertEquals(List.of(grant.token()), node.holders(name));
-                          throw new InterruptedException();
-                        }));
+                    .runLocked(grant -> {
+                      client.close();
+                      awaitInterrupt();
+                      Thread.interrupted();
+                      assertEquals(List.of(grant.token()), node.holders(name));
+                      throw new InterruptedException();
+                    }));
     assertEquals("closed", closed.code());
     client.close();
     assertEquals(List.of(), node.holders(name));
@@ -279,11 +275,10 @@ class StoppingTest extends NodeFixture {
     client.election(name).observe(leader -> started.countDown());
     client
         .partitionGroup(name, 1)
-        .start(
-            partition -> {
-              started.countDown();
-              partition.awaitStop();
-            });
+        .start(partition -> {
+          started.countDown();
+          partition.awaitStop();
+        });
     started.await();
     client.close();
     for (Thread thread : clientThreads()) {
@@ -357,24 +352,21 @@ class StoppingTest extends NodeFixture {
     Holding holding = hold(name);
     var repaired = new CountDownLatch(1);
     holding.engine.loop.afterFailure(repaired::countDown);
-    holding.engine.loop.execute(
-        () -> {
-          throw new OutOfMemoryError("simulated");
-        });
+    holding.engine.loop.execute(() -> {
+      throw new OutOfMemoryError("simulated");
+    });
     repaired.await();
     var calls = new AtomicInteger();
-    holding.signal.stop.onCancel(
-        reason -> {
-          if (calls.incrementAndGet() == 1) {
-            throw new OutOfMemoryError("simulated");
-          }
-        });
+    holding.signal.stop.onCancel(reason -> {
+      if (calls.incrementAndGet() == 1) {
+        throw new OutOfMemoryError("simulated");
+      }
+    });
     WorkResult<Boolean> result =
-        holding.run(
-            () -> {
-              lose(holding);
-              return Thread.interrupted();
-            });
+        holding.run(() -> {
+          lose(holding);
+          return Thread.interrupted();
+        });
     assertEquals(true, result.value());
     assertTrue(client.mutex(name + "/other").tryRunLocked(grant -> {}));
   }

@@ -46,11 +46,10 @@ final class TestNode implements AutoCloseable {
             .redirectErrorStream(true)
             .redirectOutput(log.toFile())
             .start();
-    until(
-        () -> {
-          assertTrue(process.isAlive(), Files.readString(log));
-          return isReady();
-        });
+    until(() -> {
+      assertTrue(process.isAlive(), Files.readString(log));
+      return isReady();
+    });
   }
 
   /** Waits for a condition, until the test times out. */

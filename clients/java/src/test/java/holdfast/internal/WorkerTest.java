@@ -61,11 +61,10 @@ class WorkerTest extends NodeFixture {
     try (Worker candidate =
         election
             .withValue("starting")
-            .start(
-                leadership -> {
-                  term.complete(leadership);
-                  leadership.awaitStop();
-                })) {
+            .start(leadership -> {
+              term.complete(leadership);
+              leadership.awaitStop();
+            })) {
       assertEquals("starting", seen.take());
       term.get().proclaim("{\"port\": 1}");
       assertEquals("{\"port\": 1}", seen.take());
@@ -131,12 +130,11 @@ class WorkerTest extends NodeFixture {
   void drainingRunFinishesAndCanStillUseTheClient() throws Exception {
     Engine engine = ((DefaultClient) client).engine();
     dueJob()
-        .start(
-            run -> {
-              client.close();
-              engine.draining.sleep(Waits.FOREVER_MS);
-              client.mutex(name + "/step").runLocked(grant -> run.ensureActive());
-            })
+        .start(run -> {
+          client.close();
+          engine.draining.sleep(Waits.FOREVER_MS);
+          client.mutex(name + "/step").runLocked(grant -> run.ensureActive());
+        })
         .await();
     assertEquals("done", runState());
   }
@@ -145,11 +143,10 @@ class WorkerTest extends NodeFixture {
   void runThatOutlastsTheDrainIsNotDone() throws Exception {
     dueJob()
         .withDrain(Duration.ofMillis(10))
-        .start(
-            run -> {
-              client.close();
-              awaitInterrupt();
-            })
+        .start(run -> {
+          client.close();
+          awaitInterrupt();
+        })
         .await();
     assertNotEquals("done", runState());
     assertEquals(List.of(), node.holders(name));
@@ -165,11 +162,10 @@ class WorkerTest extends NodeFixture {
         .onCancel(reason -> wasActive.complete(started.join().isActive()));
     dueJob()
         .withDrain(Duration.ZERO)
-        .start(
-            run -> {
-              started.complete(run);
-              run.awaitStop();
-            });
+        .start(run -> {
+          started.complete(run);
+          run.awaitStop();
+        });
     started.get();
     client.close();
     assertFalse(wasActive.get());
@@ -179,8 +175,7 @@ class WorkerTest extends NodeFixture {
   void terminationCallbacksKeepTheJvmAlive() throws Exception {
     Worker worker = client.election(name).start(StopSignal::awaitStop);
     BlockingQueue<Boolean> wasDaemon = new LinkedBlockingQueue<>();
-    var unused =
-        worker.termination().thenRun(() -> wasDaemon.add(Thread.currentThread().isDaemon()));
+    var _ = worker.termination().thenRun(() -> wasDaemon.add(Thread.currentThread().isDaemon()));
     worker.stop();
     assertFalse(wasDaemon.take());
   }
@@ -209,12 +204,11 @@ class WorkerTest extends NodeFixture {
         .partitionGroup(name, List.of("eu"))
         .withRetryDelay(Duration.ofMillis(50))
         .withErrorHandler(reported::complete)
-        .start(
-            partition -> {
-              wasInterrupted.add(Thread.currentThread().isInterrupted());
-              Thread.currentThread().interrupt();
-              throw new StackOverflowError();
-            });
+        .start(partition -> {
+          wasInterrupted.add(Thread.currentThread().isInterrupted());
+          Thread.currentThread().interrupt();
+          throw new StackOverflowError();
+        });
     assertFalse(wasInterrupted.take());
     assertFalse(wasInterrupted.take());
     var failed = assertInstanceOf(WorkFailedException.class, reported.get());
@@ -230,11 +224,10 @@ class WorkerTest extends NodeFixture {
       Worker worker =
           impatient
               .scheduledJob(name, "61 * * * *")
-              .withErrorHandler(
-                  error -> {
-                    reported.complete(error);
-                    unblocked.join();
-                  })
+              .withErrorHandler(error -> {
+                reported.complete(error);
+                unblocked.join();
+              })
               .start(run -> {});
       reported.get();
       try {
@@ -252,13 +245,12 @@ class WorkerTest extends NodeFixture {
     dueJob()
         .withRetryDelay(Duration.ofHours(1))
         .withErrorHandler(reported::complete)
-        .start(
-            run -> {
-              Thread.currentThread().interrupt();
-              if (throwsToo) {
-                throw new IOException("the mail server is down");
-              }
-            });
+        .start(run -> {
+          Thread.currentThread().interrupt();
+          if (throwsToo) {
+            throw new IOException("the mail server is down");
+          }
+        });
     assertInstanceOf(WorkFailedException.class, reported.get());
     Json run = node.read("/v1/jobs/" + Names.encode(name)).objects("runs").get(0);
     assertTrue(run.objects("failures").get(0).isTrue("counted"));
