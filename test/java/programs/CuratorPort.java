@@ -19,7 +19,7 @@ public class CuratorPort {
       Future<?> second = start(client, "b");
       showOnceACandidateWaits(client);
 
-      revoke(client.inspect("leader").holders().get(0).sessionId().orElseThrow());
+      revoke(client.inspect("leader").holders().getFirst().sessionId().orElseThrow());
       elections.acquire();
       showOnceACandidateWaits(client);
 

@@ -42,7 +42,7 @@ public class Holder {
       while (input.hasNextLine()) {
         String[] words = input.nextLine().split(" ");
         List<String> names = List.of(words[0].split(","));
-        String counter = names.get(names.size() - 1);
+        String counter = names.getLast();
         var outcome = new AtomicReference<String>();
         try {
           client.multiLock(names)

@@ -11,7 +11,7 @@ public interface MultiGrant extends StopSignal {
 
   /** Returns the {@linkplain Grant#sequence sequence number} that all the grants have. */
   default long sequence() {
-    return grants().get(0).sequence();
+    return grants().getFirst().sequence();
   }
 
   /** Returns the grant of one of the locks. */

@@ -5,7 +5,7 @@ import java.util.regex.Pattern;
 
 /** The sources of the access key or JWT. No message contains a key. */
 final class AccessKey {
-  static final Credential<String> NONE = patienceMs -> "";
+  static final Credential<String> NONE = _ -> "";
 
   private static final Pattern VALID = Pattern.compile("hf_\\w+|[\\w-]+\\.[\\w-]+\\.[\\w-]+");
   private static final Pattern CUT_OFF = Pattern.compile("hf_[0-9a-f]{1,12}(_[0-9a-f]{0,63})?");
@@ -14,7 +14,7 @@ final class AccessKey {
 
   static Credential<String> of(String text) {
     String key = parse("key (HOLDFAST_KEY)", text);
-    return patienceMs -> key;
+    return _ -> key;
   }
 
   static Credential<String> in(SettingFile file, Log log) {
@@ -22,7 +22,7 @@ final class AccessKey {
         List.of(file),
         log,
         texts -> {
-          String key = parse(file.setting, texts.get(0));
+          String key = parse(file.setting, texts.getFirst());
           if (CUT_OFF.matcher(key).matches()) {
             throw file.invalid("it ends in the middle of a key");
           }

@@ -180,7 +180,7 @@ final class Acquisition {
       if (engine.clock.now() > waitUntil + 1000) {
         throw new LockHeldException(
             "wait_timeout",
-            "lock \"%s\" was not free within %s ms".formatted(names.get(0), maxWaitMs));
+            "lock \"%s\" was not free within %s ms".formatted(names.getFirst(), maxWaitMs));
       }
       // A node that is shutting down ends a poll at once.
       waiting.sleep(response.sentAt() + Math.min(pollMs, PROBE_POLL_MS) - engine.clock.now());
@@ -206,7 +206,7 @@ final class Acquisition {
 
   private Response poll(String requestId, long pollMs, Priority priority)
       throws InterruptedException {
-    String path = body.has("locks") ? "/v1/locks" : Names.lockPath(names.get(0));
+    String path = body.has("locks") ? "/v1/locks" : Names.lockPath(names.getFirst());
     Request request =
         Request.post(
                 path + "/acquire",
@@ -216,7 +216,7 @@ final class Acquisition {
             .inCluster(session == null ? "" : session.cluster)
             .expecting(response -> response.text("requestId").equals(requestId));
     if (!body.has("locks")) {
-      request.about("lock", names.get(0));
+      request.about("lock", names.getFirst());
     }
     Call call = send(request);
     try {
@@ -239,7 +239,7 @@ final class Acquisition {
       return attempt;
     }
     // A wait of 0 would turn a retry into a try-lock.
-    long waitMs = Math.min(Math.max(waitUntil - engine.clock.now(), 1), WAIT_PER_ATTEMPT_MS);
+    long waitMs = Math.clamp(waitUntil - engine.clock.now(), 1, WAIT_PER_ATTEMPT_MS);
     // The poll outlasts a short wait, so that the node ends it with a rejection.
     return attempt.put("waitMs", waitMs).put("pollMs", Math.min(pollMs, waitMs + FIRST_POLL_MS));
   }
@@ -263,7 +263,7 @@ final class Acquisition {
     mayExist = false;
     String query = session == null ? "" : "?session=" + Names.encode(session.id);
     Request request =
-        Request.delete(Names.lockPath(names.get(0)) + "/requests/" + requestId + query)
+        Request.delete(Names.lockPath(names.getFirst()) + "/requests/" + requestId + query)
             .expecting(response -> response.has("state"));
     if (session != null) {
       Call call = session.cleanUp(request.inCluster(session.cluster));
@@ -274,7 +274,7 @@ final class Acquisition {
     call.onFailure(failure ->
         engine.log.warn(
             "cannot withdraw a request for lock \"%s\", so it is left to expire: %s"
-                .formatted(names.get(0), failure.getMessage())));
+                .formatted(names.getFirst(), failure.getMessage())));
     Waits.awaitUninterruptibly(call.done(), WITHDRAWAL_WAIT_MS);
   }
 }

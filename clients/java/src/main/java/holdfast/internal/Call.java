@@ -154,7 +154,7 @@ final class Call {
   void begin() {
     beganAt = transport.clock.now();
     // Several silent attempts in a row must leave time for another.
-    patienceMs = Math.min(Math.max(remainingMs() / 6, PATIENCE_MIN_MS), PATIENCE_MAX_MS);
+    patienceMs = Math.clamp(remainingMs() / 6, PATIENCE_MIN_MS, PATIENCE_MAX_MS);
     attemptAfter(0);
   }
 
@@ -220,10 +220,9 @@ final class Call {
     }
 
     transport.router.prefer(attempt.endpoint, requireNonNull(firstEndpoint));
-    if (result instanceof Failure rejection) {
-      error = rejection.error();
-    } else {
-      accept((Response) result);
+    switch (result) {
+      case Failure rejection -> error = rejection.error();
+      case Response received -> accept(received);
     }
     finish();
   }

@@ -37,7 +37,7 @@ final class Cancellation {
         }
         var first = listeners.firstEntry();
         listener = first == null ? null : listeners.remove(first.getKey());
-      } catch (OutOfMemoryError e) {
+      } catch (OutOfMemoryError _) {
         LockSupport.parkNanos(EventLoop.PAUSE_AFTER_FAILURE_NANOS);
       }
     }
@@ -56,7 +56,7 @@ final class Cancellation {
 
   /** Closes a registration when the signal fires. */
   void closeOnCancel(Registration registration) {
-    onCancel(why -> registration.close());
+    onCancel(_ -> registration.close());
   }
 
   /** Fires whenever the parent does. The parent refers to this signal until either has fired. */
@@ -87,7 +87,7 @@ final class Cancellation {
   /** Waits until the future completes, the time has passed, or the signal fires. */
   void await(CompletableFuture<?> future, long timeoutMs) throws InterruptedException {
     CompletableFuture<?> either = future.copy();
-    try (var listening = onCancel(why -> either.complete(null))) {
+    try (var listening = onCancel(_ -> either.complete(null))) {
       Waits.await(either, timeoutMs);
     }
   }

@@ -70,7 +70,7 @@ final class Candidate {
     try {
       holding = acquisition.acquire(supervisor.stopping);
       wasAccepted = true;
-    } catch (SessionLostException e) {
+    } catch (SessionLostException _) {
       return; // The main loop reports it.
     } catch (HoldfastException e) {
       wasAccepted |= acquisition.wasAccepted();

@@ -29,7 +29,7 @@ final class Certificates {
 
   /** Follows a CA file. */
   static Supplier<List<X509Certificate>> trustedIn(SettingFile file, Log log) {
-    return new Reloader<>(List.of(file), log, texts -> parse(file, texts.get(0)));
+    return new Reloader<>(List.of(file), log, texts -> parse(file, texts.getFirst()));
   }
 
   /** Returns all certificates in the text, or throws {@link IllegalArgumentException}. */
@@ -41,7 +41,7 @@ final class Certificates {
       try {
         var factory = CertificateFactory.getInstance("X.509");
         certificates.add((X509Certificate) factory.generateCertificate(input));
-      } catch (CertificateException e) {
+      } catch (CertificateException _) {
         throw file.invalid(
             "certificate %d is unreadable: it must be a complete CERTIFICATE block %s"
                 .formatted(certificates.size() + 1, BLOCK_RULE));

@@ -37,9 +37,9 @@ final class ClientCertificate extends X509ExtendedKeyManager {
         List.of(certificateFile, keyFile),
         log,
         texts -> {
-          List<X509Certificate> chain = Certificates.parse(certificateFile, texts.get(0));
+          List<X509Certificate> chain = Certificates.parse(certificateFile, texts.getFirst());
           PrivateKey key = PrivateKeys.parse(keyFile, texts.get(1));
-          if (!PrivateKeys.matches(key, chain.get(0))) {
+          if (!PrivateKeys.matches(key, chain.getFirst())) {
             throw keyFile.invalid(
                 "the private key does not match the first certificate of "
                     + certificateFile.setting);

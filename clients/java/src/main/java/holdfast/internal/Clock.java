@@ -89,7 +89,7 @@ final class Clock {
     try {
       String seconds = Files.readString(Path.of("/proc/uptime")).split(" ", 2)[0];
       return OptionalLong.of(Math.round(Double.parseDouble(seconds) * 1000));
-    } catch (IOException | NumberFormatException e) {
+    } catch (IOException | NumberFormatException _) {
       return OptionalLong.empty();
     }
   }

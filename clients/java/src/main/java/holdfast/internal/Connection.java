@@ -120,7 +120,7 @@ final class Connection implements AutoCloseable {
     for (InetAddress candidate : resolver.resolve()) {
       var socket = new Socket(Proxy.NO_PROXY);
       // Closing the plain socket never blocks, unlike closing its TLS layer.
-      closed.onCancel(reason -> Closer.closeQuietly(socket));
+      closed.onCancel(_ -> Closer.closeQuietly(socket));
       try {
         ip = candidate;
         socket.connect(new InetSocketAddress(candidate, address.port()), CONNECT_TIMEOUT_MS);

@@ -91,7 +91,7 @@ final class EventLoop implements Executor {
         recover();
         long idleMs = Math.min(runDueTasks(), PARK_MAX_MS);
         LockSupport.parkNanos(MILLISECONDS.toNanos(idleMs));
-      } catch (RuntimeException | Error e) {
+      } catch (RuntimeException | Error _) {
         // The leases depend on this thread. The next round reports a failed task.
         LockSupport.parkNanos(PAUSE_AFTER_FAILURE_NANOS);
       }

@@ -61,7 +61,7 @@ final class Execution {
     Throwable thrown = null;
     try (var running = signal.engine.work.add(signal);
         var watching = signal.engine.exits.watch(execution::loseToExit);
-        var listening = signal.stop.onCancel(reason -> execution.requestInterrupt())) {
+        var listening = signal.stop.onCancel(_ -> execution.requestInterrupt())) {
       signal.ensureActive();
       value = work.call();
     } catch (Throwable e) {

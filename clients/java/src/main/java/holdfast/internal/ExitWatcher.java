@@ -27,8 +27,8 @@ final class ExitWatcher {
     Thread hook = threads.newThread("exit hook", this::startPolling);
     try {
       Runtime.getRuntime().addShutdownHook(hook);
-      terminated.onCancel(reason -> remove(hook));
-    } catch (IllegalStateException alreadyExiting) {
+      terminated.onCancel(_ -> remove(hook));
+    } catch (IllegalStateException _) {
       startPolling();
     }
   }
@@ -67,7 +67,7 @@ final class ExitWatcher {
   private static void remove(Thread hook) {
     try {
       Runtime.getRuntime().removeShutdownHook(hook);
-    } catch (IllegalStateException alreadyExiting) {
+    } catch (IllegalStateException _) {
       // The hook has run, and the polling ends by itself.
     }
   }

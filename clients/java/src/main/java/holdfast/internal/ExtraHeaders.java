@@ -20,12 +20,12 @@ final class ExtraHeaders {
   static Credential<Map<String, String>> of(
       List<Map.Entry<String, String>> entries, boolean hasKey) {
     Map<String, String> headers = check("header", entries, hasKey);
-    return patienceMs -> headers;
+    return _ -> headers;
   }
 
   static Credential<Map<String, String>> of(String text, boolean hasKey) {
     Map<String, String> headers = parse("HOLDFAST_HEADERS", text, hasKey);
-    return patienceMs -> headers;
+    return _ -> headers;
   }
 
   static Credential<Map<String, String>> in(SettingFile file, boolean hasKey, Log log) {
@@ -33,7 +33,7 @@ final class ExtraHeaders {
         List.of(file),
         log,
         texts -> {
-          Map<String, String> headers = parse(file.setting, texts.get(0), hasKey);
+          Map<String, String> headers = parse(file.setting, texts.getFirst(), hasKey);
           if (headers.isEmpty()) {
             throw file.invalid("it contains no header");
           }

@@ -40,7 +40,7 @@ final class Holding {
   }
 
   LockKeeper first() {
-    return keepers.get(0);
+    return keepers.getFirst();
   }
 
   /** Calls the work, and then releases the locks. */

@@ -31,7 +31,7 @@ final class Json {
   static Json parse(String text) {
     try {
       return wrap(JsonParser.parseString(text));
-    } catch (JsonParseException e) {
+    } catch (JsonParseException _) {
       return new Json();
     }
   }
@@ -127,17 +127,14 @@ final class Json {
   }
 
   private static @Nullable Object toValue(JsonElement element) {
-    if (element instanceof JsonObject object) {
-      return new Json(object).toMap();
-    } else if (element instanceof JsonArray array) {
-      return array.asList().stream().map(Json::toValue).toList();
-    } else if (!(element instanceof JsonPrimitive primitive)) {
-      return null;
-    } else if (primitive.isNumber()) {
-      return toNumber(primitive.getAsDouble());
-    } else {
-      return primitive.isBoolean() ? primitive.getAsBoolean() : primitive.getAsString();
-    }
+    return switch (element) {
+      case JsonObject object -> new Json(object).toMap();
+      case JsonArray array -> array.asList().stream().map(Json::toValue).toList();
+      case JsonPrimitive number when number.isNumber() -> toNumber(number.getAsDouble());
+      case JsonPrimitive flag when flag.isBoolean() -> flag.getAsBoolean();
+      case JsonPrimitive text -> text.getAsString();
+      default -> null;
+    };
   }
 
   /** The cluster stores only numbers that a double represents exactly. */

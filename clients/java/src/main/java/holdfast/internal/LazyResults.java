@@ -46,9 +46,10 @@ final class LazyResults {
   }
 
   private static boolean isUnfinished(Object result) {
-    if (result instanceof CompletionStage<?> stage) {
-      return !stage.toCompletableFuture().isDone();
-    }
-    return result instanceof Future<?> future && !future.isDone();
+    return switch (result) {
+      case CompletionStage<?> stage -> !stage.toCompletableFuture().isDone();
+      case Future<?> future -> !future.isDone();
+      default -> false;
+    };
   }
 }

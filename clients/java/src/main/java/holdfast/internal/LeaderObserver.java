@@ -72,7 +72,7 @@ final class LeaderObserver {
 
   private void follow(Endpoint endpoint) throws IOException, InterruptedException {
     try (Connection connection = endpoint.newConnection();
-        var listening = supervisor.stopping.onCancel(reason -> connection.close())) {
+        var listening = supervisor.stopping.onCancel(_ -> connection.close())) {
       Map<String, String> headers = engine.transport.headers("", SILENCE_MAX_MS);
       BufferedReader events =
           connection.stream(

@@ -32,7 +32,7 @@ final class Lease {
     this(engine, name, cluster, validity, parent, null);
     end.closeOnCancel(engine.transport.reserveConnection());
     end.closeOnCancel(
-        engine.terminated.onCancel(why -> lose("", "the client was closed before the work ended")));
+        engine.terminated.onCancel(_ -> lose("", "the client was closed before the work ended")));
   }
 
   private Lease(

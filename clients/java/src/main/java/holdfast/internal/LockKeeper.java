@@ -125,7 +125,7 @@ final class LockKeeper implements Renewer.Subject {
       }
       if (loss == null) {
         Call call = sendRelease(outcome);
-        return call.done().thenApply(done -> interpret(call, outcome));
+        return call.done().thenApply(_ -> interpret(call, outcome));
       }
       if (mayBlockOthers(loss)) {
         sendRelease(outcome.isOfRun() ? RunOutcome.failed(loss.toException()) : outcome);

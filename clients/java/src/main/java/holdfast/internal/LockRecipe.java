@@ -17,7 +17,7 @@ final class LockRecipe extends LockingRecipe<DistributedSemaphore, Grant, HeldLo
 
   @Override
   public String name() {
-    return names.get(0);
+    return names.getFirst();
   }
 
   @Override

@@ -62,7 +62,7 @@ abstract class LockingRecipe<S, G, H> extends Recipe<S> {
     Holding holding = hold(options);
     try {
       return holding
-          .run(() -> LazyResults.reject(work.call(toGrant(holding)), names.get(0)))
+          .run(() -> LazyResults.reject(work.call(toGrant(holding)), names.getFirst()))
           .<X>get();
     } finally {
       holding.abandon();
@@ -109,7 +109,7 @@ abstract class LockingRecipe<S, G, H> extends Recipe<S> {
   private @Nullable Holding tryHold() throws InterruptedException {
     try {
       return hold(options.with(Option.MAX_WAIT, options.get(Option.MAX_WAIT, 0)));
-    } catch (LockHeldException busy) {
+    } catch (LockHeldException _) {
       return null;
     }
   }

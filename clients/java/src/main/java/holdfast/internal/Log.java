@@ -53,7 +53,7 @@ final class Log {
     try {
       Runtime.getRuntime().removeShutdownHook(Thread.currentThread());
       return false;
-    } catch (IllegalStateException exiting) {
+    } catch (IllegalStateException _) {
       return true;
     }
   }

@@ -136,7 +136,7 @@ final class PartitionWorker {
 
   void start(Claim claim) {
     claims.put(claim.partition, claim);
-    claim.lease.onLoss(loss -> claim.lostAt = engine.clock.now());
+    claim.lease.onLoss(_ -> claim.lostAt = engine.clock.now());
     runWork(claim);
   }
 
@@ -159,7 +159,7 @@ final class PartitionWorker {
   private void recordShortage(Claim claim, Throwable noThread) {
     try {
       recordFailure(claim.partition, noThread, 0);
-    } catch (OutOfMemoryError fullHeap) {
+    } catch (OutOfMemoryError _) {
       // The caller would repeat its step, although a restart is already scheduled.
     }
   }

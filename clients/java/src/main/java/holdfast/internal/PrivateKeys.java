@@ -45,7 +45,7 @@ final class PrivateKeys {
         byte[] der = Base64.getMimeDecoder().decode(block.group("body"));
         byte[] pkcs8 = toPkcs8(block.group("type").strip(), der);
         return KeyFactory.getInstance(algorithm).generatePrivate(new PKCS8EncodedKeySpec(pkcs8));
-      } catch (GeneralSecurityException | IllegalArgumentException e) {
+      } catch (GeneralSecurityException | IllegalArgumentException _) {
         // Another algorithm may fit.
       }
     }
@@ -62,7 +62,7 @@ final class PrivateKeys {
       signature.initVerify(certificate.getPublicKey());
       signature.update(certificate.getEncoded());
       return signature.verify(signed);
-    } catch (GeneralSecurityException e) {
+    } catch (GeneralSecurityException _) {
       return false;
     }
   }

@@ -72,7 +72,7 @@ final class Reloader<T> implements Supplier<T>, Credential<T> {
     if (readAgeMs() >= HUNG_AFTER_MS && !hasWarnedOfHang.getAndSet(true)) {
       log.warn(
           "a read of "
-              + files.get(0).setting
+              + files.getFirst().setting
               + " hangs, so its previous content stays in use: keep the file on a local disk");
     }
     return Optional.empty();
@@ -81,7 +81,7 @@ final class Reloader<T> implements Supplier<T>, Credential<T> {
   private boolean awaitTurn(long patienceMs) {
     try {
       return reading.tryLock(patienceMs, MILLISECONDS);
-    } catch (InterruptedException e) {
+    } catch (InterruptedException _) {
       Thread.currentThread().interrupt();
       return false;
     }

@@ -83,7 +83,7 @@ final class Router {
     return endpoints.stream()
         .filter(endpoint -> !tried.contains(endpoint))
         .findFirst()
-        .orElse(endpoints.get(0));
+        .orElse(endpoints.getFirst());
   }
 
   /**
@@ -91,7 +91,7 @@ final class Router {
    * others may be worse.
    */
   void prefer(Endpoint completing, Endpoint first) {
-    if (completing != first && endpoints.get(0) == first) {
+    if (completing != first && endpoints.getFirst() == first) {
       move(first.address, size() - 1);
       move(completing.address, 0);
     }

@@ -54,7 +54,7 @@ final class RunningWork {
   void await(Predicate<Thread> isSelected, Cancellation limit) {
     for (Lease lease : leases(isSelected)) {
       var ended = new CompletableFuture<Void>();
-      lease.end.onCancel(reason -> ended.complete(null));
+      lease.end.onCancel(_ -> ended.complete(null));
       Waits.uninterruptibly(() -> limit.await(ended, Waits.FOREVER_MS));
     }
   }

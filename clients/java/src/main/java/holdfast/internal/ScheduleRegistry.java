@@ -18,6 +18,6 @@ final class ScheduleRegistry {
               + job
               + ". Give each task its own job name, or stop the other schedule first");
     }
-    stopping.onCancel(reason -> live.remove(job, stopping));
+    stopping.onCancel(_ -> live.remove(job, stopping));
   }
 }

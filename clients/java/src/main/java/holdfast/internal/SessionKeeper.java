@@ -104,7 +104,7 @@ final class SessionKeeper implements Renewer.Subject {
       activity.close();
     });
     signal.stop.follow(engine.closing);
-    signal.stop.onCancel(reason -> endAfter(users));
+    signal.stop.onCancel(_ -> endAfter(users));
     engine.shutdown.addSession(lease);
     Renewer.start(engine, lease, this);
     return this;

@@ -54,12 +54,12 @@ final class SettingFile {
         throw new CharacterCodingException();
       }
       return text.replaceFirst("^\uFEFF", "");
-    } catch (CharacterCodingException e) {
+    } catch (CharacterCodingException _) {
       throw invalid(
           "it is not valid UTF-8: save it as UTF-8 text, not as UTF-16, Latin-1 or a binary format");
-    } catch (NoSuchFileException e) {
+    } catch (NoSuchFileException _) {
       throw invalid("there is no such file");
-    } catch (AccessDeniedException e) {
+    } catch (AccessDeniedException _) {
       throw invalid("the permission to read it is denied");
     } catch (IOException e) {
       throw invalid(

@@ -66,11 +66,11 @@ final class Shutdown {
     if (hasCloser.getAndSet(true)) {
       return;
     }
-    try (var notice = engine.work.warnIfSlow(thread -> true)) {
+    try (var notice = engine.work.warnIfSlow(_ -> true)) {
       engine.draining.cancel(StopReason.CLOSED);
       Waits.awaitUninterruptibly(engine.drains.shutDown(), Waits.FOREVER_MS);
       engine.closing.cancel(StopReason.CLOSED);
-      engine.work.await(thread -> true, waitLimit);
+      engine.work.await(_ -> true, waitLimit);
     }
     boolean hasReleasedAll = awaitReleases();
 
@@ -101,7 +101,7 @@ final class Shutdown {
 
   /** Returns whether any lock is still held. */
   private boolean warnOfHeldLocks() {
-    List<Lease> working = engine.work.leases(thread -> true);
+    List<Lease> working = engine.work.leases(_ -> true);
     if (!working.isEmpty()) {
       engine.log.warn(
           "the client leaves "

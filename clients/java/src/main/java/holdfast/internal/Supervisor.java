@@ -74,7 +74,7 @@ final class Supervisor implements Worker {
       }
       stopping.follow(kind == Kind.OBSERVER ? engine.closing : engine.draining);
       stopping.throwIfCanceled();
-      stopping.onCancel(reason -> wake());
+      stopping.onCancel(_ -> wake());
       Runnable end = () -> end(activity);
       Thread thread = engine.threads.newThread(description, () -> runThen(main, end));
       thread.setDaemon(false);
@@ -180,7 +180,7 @@ final class Supervisor implements Worker {
       try {
         reportFatal(cause);
         break;
-      } catch (OutOfMemoryError e) {
+      } catch (OutOfMemoryError _) {
         LockSupport.parkNanos(EventLoop.PAUSE_AFTER_FAILURE_NANOS);
       }
     }

@@ -64,9 +64,9 @@ final class Threads {
     loop.execute(() -> {
       try {
         callbacks.execute(task);
-      } catch (RejectedExecutionException closed) {
+      } catch (RejectedExecutionException _) {
         newThread("callback", task).start();
-      } catch (OutOfMemoryError noThread) {
+      } catch (OutOfMemoryError _) {
         Waits.repeatWhileHeapIsFull(withoutThread);
       }
     });

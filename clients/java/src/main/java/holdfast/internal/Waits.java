@@ -25,7 +25,7 @@ final class Waits {
   /** Returns whether the future has completed in time. */
   static boolean await(CompletableFuture<?> future, long timeoutMs) throws InterruptedException {
     var done = new CountDownLatch(1);
-    var _ = future.whenComplete((value, failure) -> done.countDown());
+    var _ = future.whenComplete((_, _) -> done.countDown());
     return done.await(timeoutMs, MILLISECONDS);
   }
 
@@ -45,7 +45,7 @@ final class Waits {
       try {
         step.run();
         return;
-      } catch (OutOfMemoryError e) {
+      } catch (OutOfMemoryError _) {
         LockSupport.parkNanos(EventLoop.PAUSE_AFTER_FAILURE_NANOS);
       }
     }
@@ -58,7 +58,7 @@ final class Waits {
       try {
         wait.run();
         break;
-      } catch (InterruptedException e) {
+      } catch (InterruptedException _) {
         wasInterrupted = true;
       }
     }

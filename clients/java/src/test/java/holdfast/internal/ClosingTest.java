@@ -47,7 +47,7 @@ class ClosingTest extends NodeFixture {
   }
 
   private String runState() throws Exception {
-    return node.read("/v1/jobs/" + Names.encode(name)).objects("runs").get(0).text("state");
+    return node.read("/v1/jobs/" + Names.encode(name)).objects("runs").getFirst().text("state");
   }
 
   @Test
@@ -164,7 +164,7 @@ class ClosingTest extends NodeFixture {
       List<String> output = program.inputReader().lines().toList();
       assertEquals(ExitingProgram.STATUS, program.exitValue(), output.toString());
       // Other threads of the work may have been running until the JVM ended.
-      assertEquals(1, node.holders(output.get(0)).size());
+      assertEquals(1, node.holders(output.getFirst()).size());
     } finally {
       program.destroyForcibly();
     }

@@ -23,7 +23,7 @@ class DialerTest {
 
   @Test
   void hungHandshakesOfPatientCallsLeaveOneForAShortCall() {
-    Address address = Address.parseAll("http://a").get(0);
+    Address address = Address.parseAll("http://a").getFirst();
     var endpoint = new Endpoint(address, Tls.of(null, null), clock, threads, () -> false);
     var dialer = new Dialer(endpoint, clock, threads.loop(), handshakes::add);
     for (int count = 0; count < 10; count++) {

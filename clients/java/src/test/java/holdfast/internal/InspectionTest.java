@@ -58,7 +58,7 @@ class InspectionTest extends NodeFixture {
 
     LockDetails lock = client.inspect(name);
     assertEquals(List.of(holder.sequence()), sequences(lock.holders()));
-    assertEquals(metadata, lock.holders().get(0).metadata());
+    assertEquals(metadata, lock.holders().getFirst().metadata());
     assertEquals(List.of(sequence), sequences(lock.waiters()));
     assertEquals(1, queued.get().position());
     assertEquals(List.of(), ofFreeLock);
@@ -83,7 +83,7 @@ class InspectionTest extends NodeFixture {
         held.add(session.readLock(name).acquire().sequence());
       }
       assertEquals(held, sequences(client.inspect(name).holders()));
-      assertEquals(held, sequences(client.list(name).get(0).holders()));
+      assertEquals(held, sequences(client.list(name).getFirst().holders()));
     }
   }
 

@@ -42,7 +42,7 @@ class RouterTest {
             "Holdfast-Members",
             members);
     return router.learn(
-        Address.parseAll(source).get(0), new HttpReply(200, headers, "", new Json()));
+        Address.parseAll(source).getFirst(), new HttpReply(200, headers, "", new Json()));
   }
 
   @ParameterizedTest

@@ -89,7 +89,7 @@ class SessionTest extends NodeFixture {
     List<LockSummary> locks = client.list(name);
     assertEquals(4, locks.size());
     locks.forEach(
-        lock -> assertEquals(Optional.of(session.id()), lock.holders().get(0).sessionId()));
+        lock -> assertEquals(Optional.of(session.id()), lock.holders().getFirst().sessionId()));
     assertThrows(
         IllegalStateException.class, () -> session.mutex(name).withTtl(Duration.ofHours(1)));
 
@@ -142,7 +142,7 @@ class SessionTest extends NodeFixture {
       node.breakLock(lock);
     }
     renew();
-    locks.get(0).awaitStop();
+    locks.getFirst().awaitStop();
     node.post(locks.get(65), "release", new Json().put("session", session.id()));
     renew();
     locks.get(65).awaitStop();

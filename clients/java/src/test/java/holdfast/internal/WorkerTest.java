@@ -47,7 +47,7 @@ class WorkerTest extends NodeFixture {
   }
 
   private String runState() throws Exception {
-    return node.read("/v1/jobs/" + Names.encode(name)).objects("runs").get(0).text("state");
+    return node.read("/v1/jobs/" + Names.encode(name)).objects("runs").getFirst().text("state");
   }
 
   @Test
@@ -252,8 +252,8 @@ class WorkerTest extends NodeFixture {
           }
         });
     assertInstanceOf(WorkFailedException.class, reported.get());
-    Json run = node.read("/v1/jobs/" + Names.encode(name)).objects("runs").get(0);
-    assertTrue(run.objects("failures").get(0).isTrue("counted"));
+    Json run = node.read("/v1/jobs/" + Names.encode(name)).objects("runs").getFirst();
+    assertTrue(run.objects("failures").getFirst().isTrue("counted"));
     assertTrue(run.has("retryInMs"));
   }
 
