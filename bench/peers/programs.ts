@@ -45,7 +45,7 @@ export function installProgram(program: Program, build: Build = thisBuild): void
       run('go', ['build', '-trimpath', '-o', 'program', program.kind === 'driver' ? '.' : './holder'], output)
       return
     case 'Java': {
-      const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies'
+      const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies'
       run('mvn', ['--batch-mode', '--quiet', '--file', join(sources, 'java'), goal, `-DoutputDirectory=${output}`])
       run(process.execPath, ['scripts/pack/java.mjs', output], build.directory)
     }

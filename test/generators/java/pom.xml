@@ -4,6 +4,9 @@
   <groupId>holdfast</groupId>
   <artifactId>generated-client</artifactId>
   <version>1</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.openapitools</groupId>

@@ -7,6 +7,9 @@
     <version>4.2.1</version>
   </parent>
   <artifactId>holdfast-redis-libraries</artifactId>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>

@@ -4,11 +4,14 @@
   <groupId>holdfast</groupId>
   <artifactId>holdfast-japicmp</artifactId>
   <version>0</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>com.github.siom79.japicmp</groupId>
       <artifactId>japicmp</artifactId>
-      <version>0.27.0</version>
+      <version>1.1.0</version>
     </dependency>
   </dependencies>
 </project>

@@ -7,6 +7,9 @@
     <version>4.2.1</version>
   </parent>
   <artifactId>holdfast-web-requests</artifactId>
+  <properties>
+    <java.version>25</java.version>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>
