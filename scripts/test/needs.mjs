@@ -1,7 +1,8 @@
 // The programs that suites need besides Node.js: how to detect each one, and how to install it.
 import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
-import { delimiter, dirname, extname, join } from 'node:path'
+import { basename, delimiter, dirname, extname, join } from 'node:path'
+import { stripVTControlCharacters } from 'node:util'
 import {
   cache,
   canUseApt,
@@ -103,26 +104,51 @@ export function nodejs(major) {
   return conda(`holdfast-node/${major}`, 'node', [`nodejs=${major}`])
 }
 
-const condaGo = conda('holdfast-go', 'go', ['go=1.26'])
-process.env.PATH = `${dirname(condaGo.path)}${delimiter}${process.env.PATH}`
-const hasCurrentGo = () => Number(/^go1\.(\d+)/.exec(String(spawnSync('go', ['env', 'GOVERSION']).stdout))?.[1]) >= 26
-
-/** @type {Need} Go 1.26 or later in PATH. It comes from conda-forge if the machine has none, or an older one. */
-export const go = {
-  obstacle: () => (hasCurrentGo() ? null : condaGo.obstacle()),
-  install: async () => (hasCurrentGo() ? undefined : condaGo.install()),
+/**
+ * A program in PATH, in the given version or a later one. It comes from conda-forge if the machine has none, or an older one.
+ * @param {string} minimum
+ * @param {Need & { path: string }} fallback
+ * @param {string} versionArgument Makes the program print its version, before any other number.
+ * @returns {Need}
+ */
+function atLeast(minimum, fallback, versionArgument) {
+  process.env.PATH = `${dirname(fallback.path)}${delimiter}${process.env.PATH}`
+  function checkVersion() {
+    const output = String(spawnSync(basename(fallback.path), [versionArgument]).stdout)
+    const [version = '0'] = /\d+(\.\d+)*/.exec(stripVTControlCharacters(output)) ?? []
+    return version.localeCompare(minimum, 'en', { numeric: true }) >= 0
+  }
+  // Many suites ask, and each check of Java or Maven starts a JVM.
+  let wasFound = false
+  const isInstalled = () => (wasFound ||= checkVersion())
+  return {
+    obstacle: () => (isInstalled() ? null : fallback.obstacle()),
+    install: async () => (isInstalled() ? undefined : fallback.install()),
+  }
 }
 
-/** @type {Need} */
-export const java = debian('default-jdk-headless', 'javac')
-const maven = debian('maven', 'mvn')
+export const go = atLeast('1.27', conda('holdfast-go/1.27', 'go', ['go=1.27']), 'version')
+
+const jdk = atLeast('25', conda('holdfast-jdk/25', 'javac', ['openjdk=25']), '--version')
+// This environment has its own JDK, which also comes first in PATH.
+const maven = atLeast('3.10', conda('holdfast-maven/3.10', 'mvn', ['maven=3.10', 'openjdk=25']), '--version')
+// Maven would prefer this JDK, which may be older, to the one in PATH.
+delete process.env.JAVA_HOME
+
+/** @type {Need} A JDK and Maven. */
+const java = {
+  obstacle: () => jdk.obstacle() ?? maven.obstacle(),
+  async install() {
+    await jdk.install()
+    await maven.install()
+  },
+}
 
 /** @type {Need} The jar and the conformance adapter of the Java client, built from this checkout. */
 export const javaClient = {
-  obstacle: () => java.obstacle() ?? maven.obstacle(),
+  obstacle: java.obstacle,
   async install() {
     await java.install()
-    await maven.install()
     await run('mvn', '--batch-mode', '--quiet', '--file', 'clients/java', '-P-lint', '-DskipTests', 'package')
   },
 }
@@ -203,27 +229,31 @@ export function pythonPackages(python, { name, manifest }) {
  * @returns {Need}
  */
 export function mavenPackages(name, manifest) {
-  const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies'
+  const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies'
   async function install() {
     await java.install()
-    await maven.install()
     await installManifest(name, manifest, async (directory) => {
       const pom = join(directory, 'pom.xml')
       cpSync(manifest, pom)
       await run('mvn', '--batch-mode', '--quiet', '--file', pom, goal, `-DoutputDirectory=${directory}`)
     })
   }
-  return { obstacle: () => java.obstacle() ?? maven.obstacle(), install }
+  return { obstacle: java.obstacle, install }
 }
 
 /**
  * Go, and the modules that the go.mod in a directory requires, in Go's own module cache.
+ * @param {string} directory
+ * @param {{ tools?: string[] }} options The tools of the go.mod to compile before any test starts, because that takes minutes.
  * @returns {Need}
  */
-export function goModules(directory) {
+export function goModules(directory, { tools = [] } = {}) {
   async function install() {
     await go.install()
     await run('go', '-C', directory, 'mod', 'download')
+    // Go's build cache has the tool only for these settings, which are those of test/go/go.ts without the race detector.
+    const settings = ['GOFLAGS=-trimpath -buildvcs=false', 'CGO_ENABLED=1', 'CC=gcc']
+    for (const tool of tools) await run('env', ...settings, 'go', '-C', directory, 'tool', '-n', tool)
   }
   return { obstacle: go.obstacle, install }
 }

@@ -271,7 +271,7 @@ export const suites = [
       debian('gcc'),
       optional(debianLibraries(['libc6-dev'])),
       debian('openssl'),
-      conda('holdfast-golangci-lint', 'golangci-lint', ['golangci-lint=2.12']),
+      goModules('test/go/linter', { tools: ['golangci-lint'] }),
     ],
     releaseNeeds: [goModules('test/go/guide'), debian('nginx'), python],
     hoursMax: 1,

@@ -7,7 +7,7 @@ import type { Plan } from '../conformance/external/driver.ts'
 import { startSecureNode } from '../python/secure-node.ts'
 import { root } from '../support/compiled.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { buildAdapter, editedFiles, moduleDirectory, run } from './go.ts'
+import { buildAdapter, editedFiles, moduleDirectory, run, withoutRaceDetector } from './go.ts'
 import { mutants } from './mutants.ts'
 
 // With empty caches, Go first compiles the standard library.
@@ -17,7 +17,8 @@ const options = { timeout: 900_000 }
 const node = await startSecureNode(t)
 
 t.test('golangci-lint accepts the source, with `go vet` and gofmt', { ...options }, async (t) => {
-  const linter = join(root, 'node_modules/.cache/holdfast-golangci-lint/bin/golangci-lint')
+  const tool = ['go', 'tool', '-n', 'golangci-lint']
+  const linter = (await run(tool, join(root, 'test/go/linter'), withoutRaceDetector)).trim()
   // The linter's shared cache would report the files of another checkout with the same source, even a deleted one.
   const env = { GOLANGCI_LINT_CACHE: temporaryDirectory(t) }
   t.equal(await run([linter, 'run', '--allow-parallel-runners'], moduleDirectory, env), '0 issues.\n')
