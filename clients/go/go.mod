@@ -1,3 +1,3 @@
 module holdfast.invalid/holdfast
 
-go 1.25.0
+go 1.27

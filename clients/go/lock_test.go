@@ -222,7 +222,6 @@ func TestSuspensionCounts(t *testing.T) {
 	}
 }
 
-// Before Go 1.26, context.Cause reads the cause before it calls Err.
 func TestFirstCheckAfterASuspensionReportsTheLoss(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		lock := acquire(t, f.client(Config{}, "a"))

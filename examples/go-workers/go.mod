@@ -1,6 +1,6 @@
 module holdfast.invalid/examples/go-workers
 
-go 1.25.0
+go 1.27
 
 require holdfast.invalid/holdfast v0.0.0
 

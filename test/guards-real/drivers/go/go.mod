@@ -1,6 +1,6 @@
 module holdfast.invalid/stores
 
-go 1.26
+go 1.27
 
 require github.com/go-sql-driver/mysql v1.11.0
 
