@@ -92,7 +92,8 @@ func (e *APIError) endsSession() bool {
 
 // asAPIError returns the [APIError] in err, or else an empty one.
 func asAPIError(err error) *APIError {
-	apiErr := new(APIError)
-	errors.As(err, &apiErr)
-	return apiErr
+	if apiErr, ok := errors.AsType[*APIError](err); ok {
+		return apiErr
+	}
+	return new(APIError)
 }

@@ -123,7 +123,7 @@ func ExampleClient_Schedule() {
 	err := client.Schedule(ctx, "nightly-report", "30 2 * * *", report, holdfast.MaxAttempts(8), holdfast.Drain(10*time.Minute),
 		holdfast.TimeZone("Europe/Berlin"), holdfast.MaxHold(time.Hour), holdfast.CatchUp(time.Hour),
 		holdfast.OnError(func(err error) {
-			if missed := new(holdfast.MissedError); errors.As(err, &missed) {
+			if missed, ok := errors.AsType[*holdfast.MissedError](err); ok {
 				log.Print("there is no report for ", missed.Runs)
 			}
 			log.Print(err)

@@ -41,7 +41,7 @@ const sessionTTL = 12 * time.Second
 func simulateSession(t *testing.T, test func(*testing.T, *fakeSession, *Session)) {
 	t.Helper()
 	simulate(t, func(t *testing.T, f *fakeCluster) {
-		fake := &fakeSession{fakeSessionState: fakeSessionState{holds: map[string]fakeHold{}}}
+		fake := &fakeSession{holds: map[string]fakeHold{}}
 		f.change(func(s *fakeState) { s.fault = fake.respond })
 		session, err := f.client(Config{}, "a").NewSession(t.Context(), TTL(sessionTTL))
 		wantErr(t, err, nil)

@@ -76,7 +76,7 @@ type fakeRequest struct {
 func simulate(t *testing.T, test func(*testing.T, *fakeCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		f := &fakeCluster{t: t, listener: make(pipeListener), fakeState: fakeState{id: "first"}}
+		f := &fakeCluster{t: t, listener: make(pipeListener), id: "first"}
 		server := http.Server{Handler: f, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
 		go func() { _ = server.Serve(f.listener) }()
 		t.Cleanup(func() {

@@ -45,8 +45,8 @@ func isSet(state string) bool {
 func mustStall() bool { return isSet("stall-" + os.Getenv("REPLICA")) }
 
 func isRejection(err error) bool {
-	var failure *pgconn.PgError
-	return errors.As(err, &failure) && failure.Code == "LK412"
+	failure, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && failure.Code == "LK412"
 }
 
 func sleep(ctx context.Context, duration time.Duration) error {

@@ -328,7 +328,7 @@ func (c *cell) work(ctx context.Context, lock *holdfast.Lock) error {
 
 func (c *cell) reportStop(lock *holdfast.Lock, cause error) {
 	stopped := fields{"token": lock.Token(), "code": codeOf(cause), "endedBy": nil}
-	if loss := new(holdfast.LostError); errors.As(cause, &loss) && loss.EndedBy != "" {
+	if loss, ok := errors.AsType[*holdfast.LostError](cause); ok && loss.EndedBy != "" {
 		stopped["endedBy"] = loss.EndedBy
 	}
 	c.report("stopped", stopped)
@@ -349,7 +349,7 @@ func describe(err error) fields {
 	if err != nil {
 		f["message"] = err.Error()
 	}
-	if missed := new(holdfast.MissedError); errors.As(err, &missed) {
+	if missed, ok := errors.AsType[*holdfast.MissedError](err); ok {
 		f["runs"] = missed.Runs
 	}
 	return f
