@@ -126,7 +126,7 @@ func (c *Client) shutDown() {
 	}
 
 	// If releases have used up the timeout, there is time for one more round of retries.
-	grace := max(c.transport.stalls.begin(c.timeout).remaining(c.timeout), patienceMax)
+	grace := max(c.transport.stalls.begin(c.timeout).remaining(c.timeout), maxPatience)
 	timer := time.AfterFunc(min(c.shutdownTimeout(), time.Until(deadline), grace), c.running.end)
 	defer timer.Stop()
 	defer context.AfterFunc(c.waiting, c.running.end)()

@@ -46,7 +46,7 @@ func (d *dialer) connect(ctx context.Context) (*conn, error) {
 	first, count := d.first.Load(), uint32(len(ips))
 	for i := range count {
 		c.ipIndex = (first + i) % count
-		timeout := patienceMax
+		timeout := maxPatience
 		if i == count-1 {
 			timeout = attemptTimeout
 		}
@@ -97,7 +97,7 @@ func (s *handshakeSocket) Write(message []byte) (int, error) {
 func (d *dialer) resolve(ctx context.Context, host string) ([]string, error) {
 	var slow <-chan time.Time
 	if d.ips.Load() != nil {
-		slow = time.After(patienceMin / 2)
+		slow = time.After(minPatience / 2)
 	}
 	done := make(chan error, 1)
 	go func() {

@@ -127,7 +127,7 @@ func TestOverdueDialsAttractFewOthers(t *testing.T) {
 		simulate(t, func(t *testing.T, f *fakeCluster) {
 			dials := f.delayDials(time.Hour)
 			f.startWaiters(f.client(Config{}, "a"), calls)
-			advance(patienceMax - time.Millisecond)
+			advance(maxPatience - time.Millisecond)
 			wantEqual(t, "dials", dials.Load(), want)
 		})
 	}
@@ -157,7 +157,7 @@ func TestAllCallsLeaveANodeWhoseDialsHang(t *testing.T) {
 		c.transport.router.endpoints[0].network.lookup = func(ctx context.Context, _ string) ([]string, error) { return nil, hang(ctx) }
 		f.fail(http.StatusLocked, "lock_held", always)
 		f.startWaiters(c, 100)
-		advance(patienceMax)
+		advance(maxPatience)
 		wantEqual(t, "calls at the other node", len(f.received("acquire")), 100)
 	})
 }
@@ -269,7 +269,7 @@ func TestBurstOfShortCallsGetsOneExtraDialForEachRetry(t *testing.T) {
 		for range 100 {
 			inBackground(func() error { return c.WithLock(ctx, "lock", succeed) })
 		}
-		advance(2 * patienceMin)
+		advance(2 * minPatience)
 		wantEqual(t, "dials", dials.Load(), dialLimitMin+2)
 	})
 }

@@ -88,7 +88,7 @@ func (m *lagMeter) current() (lag time.Duration) {
 // lag. One that a timer wakes usually runs at once, and then finds the response waiting.
 func (m *lagMeter) readDelay() time.Duration {
 	if lag := m.current(); lag >= starvedLag {
-		return min(lag/8, patienceMin/2)
+		return min(lag/8, minPatience/2)
 	}
 	return 0
 }

@@ -104,7 +104,7 @@ func TestStarvedProcessKeepsALockThatItCanRenew(t *testing.T) {
 }
 
 func TestStarvedProcessSleepsBeforeItReadsAResponse(t *testing.T) {
-	for lag, want := range map[time.Duration]time.Duration{starvedLag / 2: 0, 800 * time.Millisecond: 100 * time.Millisecond, time.Minute: patienceMin / 2} {
+	for lag, want := range map[time.Duration]time.Duration{starvedLag / 2: 0, 800 * time.Millisecond: 100 * time.Millisecond, time.Minute: minPatience / 2} {
 		simulate(t, func(t *testing.T, f *fakeCluster) {
 			c, began := f.client(Config{}, "a"), time.Now()
 			starve(c, lag)

@@ -90,12 +90,12 @@ func (t *transport) events(ctx context.Context, path string) iter.Seq[string] {
 		silence := time.AfterFunc(silenceMax, cancel)
 		defer silence.Stop()
 
-		req, err := t.newRequest(streaming, http.MethodGet, path, "", patienceMax)
+		req, err := t.newRequest(streaming, http.MethodGet, path, "", maxPatience)
 		if err != nil {
 			return
 		}
 		e, _ := t.router.pick(nil)
-		conn, err := e.get(streaming, claim{patience: patienceMax, callBegan: time.Now()})
+		conn, err := e.get(streaming, claim{patience: maxPatience, callBegan: time.Now()})
 		if err != nil {
 			return
 		}

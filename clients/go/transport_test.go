@@ -764,7 +764,7 @@ func TestOneEndpointCannotPauseCallsToAnother(t *testing.T) {
 			s.retryAfter = "60"
 			s.fault = func(r fakeRequest) (int, object, bool) {
 				if r.node == "b" {
-					time.Sleep(time.Until(began.Add(patienceMax + time.Millisecond)))
+					time.Sleep(time.Until(began.Add(maxPatience + time.Millisecond)))
 				}
 				return http.StatusServiceUnavailable, problem("", ""), r.node == "a"
 			}
@@ -774,6 +774,6 @@ func TestOneEndpointCannotPauseCallsToAnother(t *testing.T) {
 			wantErr(t, err, nil)
 			wantErr(t, lock.Release(), nil)
 		}
-		wantEqual(t, "whole seconds for both locks", time.Since(began).Truncate(time.Second), patienceMax+time.Second)
+		wantEqual(t, "whole seconds for both locks", time.Since(began).Truncate(time.Second), maxPatience+time.Second)
 	})
 }

@@ -208,7 +208,7 @@ func TestWorkerLogsWhyItEndsUnlessItWasToldTo(t *testing.T) {
 		start(c, TTL(0))
 		wantText(t, string(w.state().log), "invalid TTL")
 		w.respondWith(http.StatusBadRequest, "invalid_request", func(r fakeRequest) bool { return r.action == action })
-		<-start(c)
+		wantEqual(t, "code", asAPIError(<-start(c)).Code, "invalid_request")
 		failures := string(w.state().log)
 		wantText(t, failures, "invalid_request")
 
