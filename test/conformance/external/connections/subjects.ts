@@ -23,7 +23,7 @@ const newestNodeStores: Readonly<Record<string, TrustStore>> = {
 }
 
 const runtimes = {
-  oldest: { node: process.execPath, trustStores: nodeStores },
+  oldest: { node: join(root, 'node_modules/.cache/holdfast-node/20/bin/node'), trustStores: nodeStores },
   newest: { node: join(root, 'node_modules/.cache/holdfast-node/26/bin/node'), trustStores: newestNodeStores },
 }
 
