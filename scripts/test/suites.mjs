@@ -266,14 +266,13 @@ export const suites = [
     part: 'clients',
     directory: 'go/',
     // The race detector needs a C compiler.
-    needs: [
-      go,
-      debian('gcc'),
-      optional(debianLibraries(['libc6-dev'])),
-      debian('openssl'),
+    needs: [go, debian('gcc'), optional(debianLibraries(['libc6-dev'])), debian('openssl')],
+    releaseNeeds: [
       goModules('test/go/linter', { tools: ['golangci-lint'] }),
+      goModules('test/go/guide'),
+      debian('nginx'),
+      python,
     ],
-    releaseNeeds: [goModules('test/go/guide'), debian('nginx'), python],
     hoursMax: 1,
     coverage: false,
   },
