@@ -281,7 +281,8 @@ export const cleanDebian = {
     const archives = join(directory, 'var/cache/apt/archives')
     if (existsSync(archives) && readdirSync(archives).some((name) => name.startsWith('prometheus_'))) return
     const unfinished = `${directory}.${process.pid}`
-    const include = '--include=systemd,systemd-sysv,dbus,man-db,bash-completion,curl,needrestart,openssh-server'
+    const include =
+      '--include=systemd,systemd-sysv,dbus,man-db,bash-completion,curl,needrestart,openssh-server,libatomic1'
     // A mount namespace, so that no mount outlives debootstrap.
     await run('unshare', '--mount', 'debootstrap', '--variant=minbase', include, 'bookworm', unfinished)
     const apt = ['apt-get', '-o', `Dir=${unfinished}`, '-o', `Dir::State::status=${unfinished}/var/lib/dpkg/status`]

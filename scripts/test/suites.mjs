@@ -317,8 +317,8 @@ export const suites = [
     about: 'the Node.js and Python clients under the same faults and connection cases, and deliberate defects',
     part: 'faults',
     directory: 'conformance/external/',
-    needs: [python, debian('openssl')],
-    releaseNeeds: [oldestNode, newestNode, debian('nginx')],
+    needs: [python, oldestNode, debian('openssl')],
+    releaseNeeds: [newestNode, debian('nginx')],
     coverage: false,
   },
   {
