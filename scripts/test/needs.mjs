@@ -129,6 +129,9 @@ function atLeast(minimum, fallback, versionArgument) {
 
 export const go = atLeast('1.27', conda('holdfast-go/1.27', 'go', ['go=1.27']), 'version')
 
+/** The examples and several tests run the client with this Python. */
+export const pythonInPath = atLeast('3.15', conda('holdfast-python/in-path', 'python3', ['python=3.15']), '--version')
+
 const jdk = atLeast('25', conda('holdfast-jdk/25', 'javac', ['openjdk=25']), '--version')
 // This environment has its own JDK, which also comes first in PATH.
 const maven = atLeast('3.10', conda('holdfast-maven/3.10', 'mvn', ['maven=3.10', 'openjdk=25']), '--version')

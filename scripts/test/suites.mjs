@@ -1,6 +1,5 @@
 // The table of test suites. A suite is a subject, and says which programs its tests need. The tier of a test file is in
 // its name (files.mjs). Suites start in the order of the table.
-import { spawnSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { run } from '../system-packages.mjs'
 import {
@@ -18,6 +17,7 @@ import {
   npmPackages,
   optional,
   postgresql,
+  pythonInPath,
   pythonPackages,
   release,
   releases,
@@ -72,17 +72,6 @@ const python = pythonPackages(condaPython, {
   name: 'holdfast-python/venv',
   manifest: 'clients/python/tests/requirements.txt',
 })
-/**
- * The examples and several tests run the client with the `python3` in PATH. Debian's is too old for it.
- * @type {import('./needs.mjs').Need}
- */
-const pythonInPath = {
-  obstacle() {
-    const { status } = spawnSync('python3', ['-c', 'import sys; sys.exit(sys.version_info < (3, 15))'])
-    return status === 0 ? null : 'it needs Python 3.15 or later as python3 in PATH'
-  },
-  install: async () => {},
-}
 const chromium = debian('chromium', process.env.CHROMIUM ?? '/usr/bin/chromium')
 const helm = conda('holdfast-helm', 'helm', ['kubernetes-helm=4', 'kubernetes-client'])
 const namespaces = [debian('nftables', 'nft'), debian('iproute2', 'ip')].map(optional)

@@ -15,6 +15,3 @@ runs:
       with:
         go-version: '1.27'
         cache-dependency-path: '**/go.mod'
-    - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
-      with:
-        python-version: '3.15'
