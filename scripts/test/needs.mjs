@@ -280,7 +280,7 @@ async function installManifest(name, manifest, fill) {
 export const cleanDebian = {
   obstacle: () => null,
   async install() {
-    const directory = join(cache, 'holdfast-debian')
+    const directory = join(cache, 'holdfast-bookworm')
     const archives = join(directory, 'var/cache/apt/archives')
     if (existsSync(archives) && readdirSync(archives).some((name) => name.startsWith('prometheus_'))) return
     const unfinished = `${directory}.${process.pid}`

@@ -9,7 +9,7 @@ import { until } from '../support/processes/process-cluster.ts'
 export const installed = {
   compose: join(root, 'node_modules/.cache/holdfast-deploy'),
   containerd: join(root, 'node_modules/.cache/holdfast-containerd'),
-  debian: join(root, 'node_modules/.cache/holdfast-debian'),
+  debian: join(root, 'node_modules/.cache/holdfast-bookworm'),
   helm: join(root, 'node_modules/.cache/holdfast-helm'),
   kubernetes: join(root, 'node_modules/.cache/holdfast-kubernetes'),
   node: join(root, 'node_modules/.cache/holdfast-node/26'),

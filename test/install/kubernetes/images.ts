@@ -33,6 +33,8 @@ export async function buildImages(namespaces: Namespaces, { aliases = [], releas
     mkdir -p etc usr/local/bin; echo 'hosts: files dns' >etc/nsswitch.conf
     programs="${commands.map((name) => `/usr/bin/${name}`).join(' ')} ${process.execPath}"
     cp --parents --dereference $programs $(ldd $programs | grep -oP '/\\S+(?= \\(0x)' | xargs realpath -s | sort -u) .
+    # The loader needs this to find the libraries that are outside its default directories.
+    cp /etc/ld.so.cache etc
     [ -e usr/local/bin/node ] || ln -s '${process.execPath}' usr/local/bin/node
     ln -s /opt/holdfast/build/bundled/cli/main.js usr/local/bin/holdfast
     cd '${root}'; node scripts/pack/copy-program.mjs ~/images/current/opt/holdfast
