@@ -1,6 +1,7 @@
 // Rolling upgrades from 1.3.0, step by step: rollback, finalization, and members that are left behind.
 import t from 'tap'
 import type { ReleaseInfo } from '../../../src/codec/handshake.ts'
+import type { ApiResponse } from '../machines/api.ts'
 import type { Machine } from '../machines/machine.ts'
 import { newestRelease, previousRelease } from '../machines/releases.ts'
 import { Script } from '../world/script.ts'
@@ -85,4 +86,20 @@ t.test('a cluster bootstrapped from mixed releases uses their common version at 
     script.advance(finalizeAfterMs / 2)
     t.equal(versionOf(script), previousRelease.maxVersion, 'the upgraded member can still be rolled back')
   }
+})
+
+t.test('a shorter pause is rejected before the upgrade is finalized, and changes nothing afterward', async (t) => {
+  const script = bootstrap([previousRelease, previousRelease, previousRelease])
+  function pause(durationMs: number) {
+    const responses: ApiResponse[] = []
+    const request = { operation: 'pause', body: { scope: 'jobs/', durationMs } } as const
+    script.world.frontend.call(script.follower.id, request, { reply: (response) => responses.push(response) })
+    script.until(() => responses.length > 0, 'a response')
+    return responses[0]
+  }
+  restart(script, script.world.machines, newestRelease)
+  t.match(pause(600_000), { kind: 'ok' })
+  t.match(pause(1000), { problem: { code: 'invalid_request', detail: /^shorten: / } })
+  script.until(() => versionOf(script) === newestRelease.maxVersion, 'the upgrade is finalized', 2 * finalizeAfterMs)
+  t.match(pause(1000), { kind: 'ok', body: { kept: true } })
 })
