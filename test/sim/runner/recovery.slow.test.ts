@@ -1,6 +1,8 @@
 // Tests the recovery checks with one healthy cluster and several that each fail to recover in one way.
 import t from 'tap'
+import { oldestServedVersion } from '../../../src/lockfsm/state/version.ts'
 import { fixture } from '../histories/fixture.ts'
+import { Script } from '../world/script.ts'
 import { checkRecovery, probe } from './recovery.ts'
 
 t.test('29-32 a healthy cluster passes the recovery checks', async (t) => {
@@ -89,4 +91,13 @@ t.test('a member that has not polled its free space since a shortage ended is gi
   script.until(() => b.node?.space.shortage === 'disk', 'it has noticed the shortage')
   b.endShortage()
   t.doesNotThrow(() => checkRecovery(script.world, script.world.machines))
+})
+
+t.test('30 a new cluster is probed only after it has set its version', async (t) => {
+  const script = new Script({ members: 1 })
+  const { world } = script
+  for (const machine of world.machines) machine.start()
+  script.until(() => world.leader !== null, 'a leader is elected')
+  t.ok(world.lockChecks.state.version < oldestServedVersion)
+  t.doesNotThrow(() => checkRecovery(world, world.machines))
 })

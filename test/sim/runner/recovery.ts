@@ -1,6 +1,7 @@
 // Checks that a healed cluster recovers (C29-C32). It must become idle with one leader, no pending calls and no held
 // locks. All members must have the same log, accept new work, and retain nothing that is no longer needed.
 import type { LockName, NodeId } from '../../../src/base/ids.ts'
+import { oldestServedVersion } from '../../../src/lockfsm/state/version.ts'
 import type { ApiRequest, ApiResponse, OperationName } from '../machines/api.ts'
 import { start, wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
@@ -32,6 +33,9 @@ export function checkRecovery(world: World, members: readonly Machine[]): void {
   // A node polls its free space once a second, and rejects new work until it sees that a shortage has ended.
   const haveSpace = () => members.every(({ node }) => node?.space.shortage === null)
   assert(world.run(timeline.now + 10_000, haveSpace), '30: a member still reports a shortage')
+  // A new cluster rejects all calls until its first leader has committed a version.
+  const isServed = () => lockChecks.state.version >= oldestServedVersion
+  assert(world.run(timeline.now + 10_000, isServed), '30: the cluster has not set its version')
   converge(world, members)
   let probed = false
   probe(
