@@ -225,9 +225,10 @@ export const clientMutants: readonly ClientMutant[] = [
     'response.attempts == 1',
     'False',
   ]),
-  ofExample('truncates tokens to 32 bits', 'tokens above 32 bits', [
+  // A client with only 32 bits would fail every cell, because the tokens of a new cluster have 51.
+  ofExample('truncates tokens to 52 bits', 'tokens above 32 bits', [
     'grant.body["token"]',
-    'grant.body["token"] % 2**32',
+    'grant.body["token"] % 2**52',
   ]),
   ofExample('ignores the cluster of a response', 'replaced cluster', [
     ' or (cluster and responder and responder != cluster)',
