@@ -7,7 +7,7 @@ import type { ClusterTime, Index, LockName, RequestId, SessionId, Token } from '
 import type { Outcome, Result } from '../../../src/lockfsm/state/outcome.ts'
 import { assert } from '../../../src/base/assert.ts'
 import type { CommandId, NumberedCommand } from '../../../src/lockfsm/state/command.ts'
-import { hasRequestEnded, hasSessionEnded } from '../../../src/lockfsm/state/deadlines.ts'
+import { hasRequestEnded, hasSessionEnded, isUnclaimed } from '../../../src/lockfsm/state/deadlines.ts'
 import { findRun, isInBackoff } from '../../../src/lockfsm/state/jobs.ts'
 import { clientRequestId } from '../../../src/lockfsm/state/request-ids.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
@@ -16,7 +16,7 @@ import { grantOf, holdersIn, isCooldown } from '../../../src/lockfsm/rules/holde
 import { isCompatible } from '../../linearizability/lock-model.ts'
 import type { HoldMode } from '../../linearizability/lock-model.ts'
 import { isExtraPart } from '../../../src/lockfsm/rules/multi-lock.ts'
-import { leaseForMs } from '../../../src/lockfsm/rules/results.ts'
+import { expiryOf, leaseForMs, tokenOf } from '../../../src/lockfsm/rules/results.ts'
 import { isAuthorized } from './intruders.ts'
 
 /** When a grant or session ended, in virtual time and in cluster time, and whether a client requested it. */
@@ -166,17 +166,18 @@ export class LifetimeChecks {
    */
   #checkRevocations({ state, time }: AppliedEntry): ReadonlyMap<Token, number> {
     const revoked = new Map<Token, number>()
-    for (const { type, token, expiresInMs } of state.events) {
-      if (type !== 'revoked' || token === null) continue
-      revoked.set(token, time + expiresInMs)
+    for (const { type, token, expiresInMs } of state.events)
+      if (type === 'revoked' && token !== null) revoked.set(token, time + expiresInMs)
+    // An unclaimed grant has no events.
+    for (const holder of [...state.locks.values()].flatMap(holdersIn))
+      if (isUnclaimed(state, holder) && holder.options.revocation !== null)
+        revoked.set(tokenOf(holder), expiryOf(holder))
+    for (const [token, lastAt] of revoked) {
       const grant = this.grants.get(token)
       if (grant === undefined) continue
       const deadline = grant.session === null ? grant.deadline : this.sessions.get(grant.session)?.deadline
       const promised = Math.min(deadline ?? Infinity, grant.lastAt)
-      assert(
-        time + expiresInMs >= promised,
-        () => `S5: token ${token} is revoked with less time than until ${promised}`,
-      )
+      assert(lastAt >= promised, () => `S5: token ${token} is revoked with less time than until ${promised}`)
     }
     return revoked
   }

@@ -41,6 +41,28 @@ t.test(
   },
 )
 
+t.test('H95 an unclaimed grant that is revoked ends at the deadline that its session had then', async (t) => {
+  const script = new Script().bootstrap()
+  const { leader, follower } = script
+  const { token } = script.hold(leader, { ttlMs: 600_000 })
+  const opening = { requestId: script.requestId(), ttlMs: 10_000, name: 'waiter', metadata: null, supportsRevoke: true }
+  const opened = script.ask(leader, (submittedAt) => ({ kind: 'openSession', ...opening, submittedAt }))
+  assert(opened.kind === 'outcome' && opened.result.kind === 'sessionOpened', 'the session is opened')
+  const { session } = opened.result
+  script.acquire(follower, { requestId: script.requestId(), session })
+  script.advance(100)
+  follower.stop()
+  script.until(() => !follower.isUp, 'it ends', 3000)
+  script.release(leader, { lock: someLock, token })
+  script.ask(leader, { kind: 'revokeLock', lock: someLock, token: null, reason: null, mayRevokeAnySession: false })
+  script.renew(leader, session, 600_000)
+  script.advance(5000)
+  t.not(script.holder(), null)
+  script.advance(6000)
+  t.equal(script.holder(), null)
+  t.equal(script.world.lockChecks.lifetimes.sessions.get(session)?.ended, null)
+})
+
 t.test('a stopping leader transfers leadership first, so the cluster is only briefly without a leader', async (t) => {
   const script = new Script().bootstrap()
   const old = script.leader
