@@ -46,10 +46,10 @@ export const mutants: readonly GoMutant[] = [
     'rand.Text()',
     'fmt.Sprint("one-id-for-all-", len(rand.Text()))',
   ]),
-  mutant('truncates tokens', 'tokens above 32 bits', [
+  mutant('truncates tokens to 52 bits', 'tokens above 32 bits', [
     'lock.go',
     'return l.grant.token',
-    'return int64(uint32(l.grant.token))',
+    'return l.grant.token % (1 << 52)',
   ]),
   mutant(
     'does not escape a percent sign in a name',
