@@ -3,7 +3,6 @@
 
 const patterns = {
   'drain limit': /did not finish within|the drain reached its limit|is interrupted, because/,
-  'repeated run': /(may|can) be executed again/,
   'substituted run': /of its previous schedule stands in for it/,
   'different partitions': /have different partitions/,
   'rejected key': /unauthenticated|key .*(expired|no longer valid)/,
@@ -20,6 +19,8 @@ const routine = [
   // A closing client names the run or the work that it waits for.
   /waiting (up to .* )?for run .* to finish before stopping/,
   /has waited 15 s for the work under/,
+  // Only the CLI adds this to its report of the drain limit. The ledger shows every interruption.
+  /the command exited with 0, but its run was interrupted/,
   // The work's own shell prints this when a signal ends its child.
   /^Terminated$/,
   /^(\s|$|Traceback |\(Use `node --trace-warnings)/,

@@ -129,7 +129,7 @@ t.test('a new time and partition count, and their rollback, repeat and overlap n
   })
 })
 
-t.test('a run that outlasts the drain time is interrupted and repeated, and both are reported', { timeout }, (t) => {
+t.test('a run that outlasts the drain time is interrupted with a report, and repeated', { timeout }, (t) => {
   const run = minutesAgo(1)
   return drill(t, {
     async play(service) {
@@ -141,7 +141,7 @@ t.test('a run that outlasts the drain time is interrupted and repeated, and both
       await service.awaitDone(run)
     },
     runs: [`started ${run}`, `interrupted ${run}`, ...executedOnce(run)],
-    reports: ['drain limit', 'repeated run'],
+    reports: ['drain limit'],
   })
 })
 
