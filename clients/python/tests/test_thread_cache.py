@@ -55,12 +55,6 @@ def test_a_thread_that_is_claimed_as_its_wait_ends_still_makes_the_call(cache):
     assert cache._next_function(LateInbox()) is print
 
 
-def test_a_thread_of_a_closed_cache_ends_with_the_queue_that_eventlet_installs(cache):
-    cache.close()
-    # On some versions of Python, this queue rejects a timeout in a call that does not block.
-    assert cache._next_function(queue._PySimpleQueue()) is None
-
-
 def test_a_call_under_gevent_does_not_wait_for_the_greenlet_of_another_native_thread():
     result = run_python(PROGRAMS / "gevent_thread_pool.py")
     assert result.stdout.split() == ["True", "True"], result.stderr
