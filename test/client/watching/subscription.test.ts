@@ -54,6 +54,13 @@ t.test('a watch survives an outage, reports it once, and starts over in a restor
   ])
 })
 
+t.test('C28 a watch resumes after the last event of a chunk', async (t) => {
+  t.same(await follow('x', [synced('c.7.0') + synced('c.8.0'), synced('c.9.0')]), [
+    ...['after nothing', 'synced,synced'],
+    ...['after c.8.0', 'synced'],
+  ])
+})
+
 const holderOf = (token: number) =>
   ({
     session: null,
