@@ -86,7 +86,8 @@ t.test('L5 a multiplexed renewal overtakes other connections, but not the earlie
 t.test('L5 a request whose connection has closed is not started', async (t) => {
   const { app, send, arrive, iterate } = await startBusyNode(t)
   let handled = 0
-  app.server.on('request', (request) => request.on('resume', () => handled++))
+  // A request is started by listening for its body.
+  app.server.on('request', (request) => request.on('newListener', (event) => event === 'data' && handled++))
   const socket = await open(await listen(app))
   await arrive(() => socket.write(post('/v1/locks/x/acquire')))
   await once(socket.end().resume(), 'close')
@@ -95,6 +96,7 @@ t.test('L5 a request whose connection has closed is not started', async (t) => {
   const next = await arrive(() => send(post('/v1/locks/x/acquire')))
   await iterate()
   t.match(await next.sent, { body: { token: 1 } })
+  t.equal(handled, 1)
 })
 
 t.test('a release takes effect in its turn, although its sender did not wait for the response', async (t) => {
