@@ -20,7 +20,7 @@ import { groupOf } from './groups.ts'
 import { byFile, compiledPath, edited } from './mutant.ts'
 import type { Edit } from './mutant.ts'
 
-const omitted = /\/(node_modules|__pycache__|\.\w+_cache)$|^build\/.*\.(map|d\.ts)$/
+const omitted = /\/(node_modules|__pycache__|\.\w+_cache)$|^build\/.*\.d\.ts$/
 /** The renewal thread runs a bundle of modules from these directories, which the build embeds in `workerText`. */
 const workerSources = /^src\/(base|client|tls)\//
 const workerText = 'build/src/client/renewal/worker-text.js'

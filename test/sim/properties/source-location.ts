@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { root } from '../../support/compiled.ts'
 
-/** Is set for a process that runs in a copy of the build. It names the checkout, which alone has the source maps. */
+/** Is set for a process that runs in a copy of the build. It names the checkout, whose files have no mutant. */
 export const checkoutVariable = 'TEST_MUTANT_CHECKOUT'
 
 const checkout = process.env[checkoutVariable] ?? root
