@@ -1,7 +1,8 @@
 // Schedules the node's turns: one turn for all input that has arrived, and one when a timer is due.
 import type { Host, Timer } from './host/host.ts'
+import { runAfterBacklog } from './host/stalls.ts'
 
-/** A turn that starts this much later than requested indicates that the process stalled. */
+/** A turn that starts this much later than requested first reads the sockets, so that no timeout expires in error. */
 const stallMs = 100
 
 export interface Turn {
@@ -27,20 +28,12 @@ export class TurnScheduler {
     if (this.#due || this.#stopped) return
     this.#due = true
     const wokenAt = this.#host.now()
-    this.#host.defer(() => this.#takeUnlessLate(wokenAt))
+    this.#host.defer(() => runAfterBacklog(this.#host, { dueAt: wokenAt, minMs: stallMs }, () => this.#take()))
   }
 
   stop(): void {
     this.#stopped = true
     this.#timer?.cancel()
-  }
-
-  /**
-   * After a stall, poll the sockets once more before checking timeouts: they hold the messages that arrived meanwhile.
-   */
-  #takeUnlessLate(wokenAt: number): void {
-    if (this.#host.now() - wokenAt < stallMs) this.#take()
-    else this.#host.defer(() => this.#take())
   }
 
   #take(): void {

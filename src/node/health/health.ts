@@ -9,6 +9,7 @@ import type { Delays, HealthReport } from '../../codec/health-frame.ts'
 import { slowWriteMs } from '../../raft/election.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { Host, Timer } from '../host/host.ts'
+import { runAfterBacklog } from '../host/stalls.ts'
 import { DelayWindow, linkMsOf, sampleMs, slowMinMs } from './delays.ts'
 import type { Excess, MemberHealth, Sample } from './delays.ts'
 import { LastHandover } from './last-handover.ts'
@@ -179,16 +180,15 @@ export class Health {
   #tick(): void {
     const { host } = this.#deps
     const now = host.now()
-    this.#loop.observe(now, this.#tickAt)
-    const wasPaused = now - this.#tickAt >= tickMs
+    const dueAt = this.#tickAt
+    this.#loop.observe(now, dueAt)
     // A timer may fire up to a millisecond early.
     const isDue = now + 1 >= this.#sampleAt
     if (isDue) this.#planNextSample(now)
     this.#tickLater(now)
     if (!isDue) return
-    if (!wasPaused) return this.#sample(now)
-    // After a pause, the reports that arrived meanwhile are still in the sockets.
-    host.defer(() => {
+    // A sample needs the reports that arrived during a pause.
+    runAfterBacklog(host, { dueAt, minMs: tickMs }, () => {
       if (this.#timer !== null) this.#sample(host.now())
     })
   }

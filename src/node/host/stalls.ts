@@ -1,5 +1,6 @@
 // Knows when the process last stalled. A node takes a reading at least four times a second, so a longer gap between two
-// readings means that the process did not run. Each user decides from which length a gap counts.
+// readings means that the process did not run. A shorter stall shows only as a late callback. Each user decides from
+// which length a stall counts.
 import type { Host } from './host.ts'
 
 /** The longest time between two readings while the process runs. */
@@ -42,4 +43,17 @@ export class Stalls {
   #addGap(gap: Gap): void {
     this.#gaps = [...this.#gaps.filter(({ ms }) => ms > gap.ms), gap]
   }
+}
+
+/**
+ * Runs the action of a callback that was due at `dueAt`. If the callback is at least `minMs` late, the process has stalled,
+ * and the messages that arrived meanwhile are still in the sockets. The action then waits for one more poll of the sockets.
+ */
+export function runAfterBacklog(
+  host: Pick<Host, 'now' | 'defer'>,
+  { dueAt, minMs }: { readonly dueAt: number; readonly minMs: number },
+  action: () => void,
+): void {
+  if (host.now() - dueAt < minMs) action()
+  else host.defer(action)
 }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Stalls } from '../../../src/node/host/stalls.ts'
+import { runAfterBacklog, Stalls } from '../../../src/node/host/stalls.ts'
 
 function afterReadings(times: readonly number[], now = 0): Stalls {
   const stalls = new Stalls({ now: () => now })
@@ -23,4 +23,15 @@ t.test('a question between two turns sees a stall that no turn has seen yet', as
   t.equal(afterReadings([0], 5000).msSinceResuming(5000), 0)
   t.equal(afterReadings([0, 5000], 5200).msSinceResuming(5000), 200)
   t.equal(afterReadings([0], 4999).msSinceResuming(5000), Infinity)
+})
+
+t.test('only the action of a late callback waits for another poll of the sockets', async (t) => {
+  const ran: string[] = []
+  const deferred: (() => void)[] = []
+  const host = { now: () => 1100, defer: (action: () => void) => void deferred.push(action) }
+  runAfterBacklog(host, { dueAt: 1000, minMs: 100 }, () => ran.push('late'))
+  runAfterBacklog(host, { dueAt: 1001, minMs: 100 }, () => ran.push('in time'))
+  t.same(ran, ['in time'])
+  for (const action of deferred) action()
+  t.same(ran, ['in time', 'late'])
 })
