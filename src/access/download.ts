@@ -1,5 +1,7 @@
 // Downloads the documents of a JWT issuer, through the proxy in `HTTPS_PROXY` unless `NO_PROXY` excludes the host. The
 // issuer's certificate is verified on either route.
+import type { buildConnector } from 'undici'
+
 const timeoutMs = 3000
 
 /** Follows no redirect. If there is a proxy, the error names it, without its credentials. */
@@ -28,12 +30,24 @@ function parseProxy(variable: string): URL {
 /** The `fetch` of Node.js 20 cannot use a proxy. Loading undici takes about 100 ms, so only nodes with a proxy do it. */
 async function downloadThrough(proxy: URL, url: string): Promise<string> {
   const undici = await import('undici')
-  const dispatcher = new undici.EnvHttpProxyAgent({ httpsProxy: proxy.href, httpProxy: '' })
+  const dispatcher = new undici.EnvHttpProxyAgent({
+    httpsProxy: proxy.href,
+    httpProxy: '',
+    clientFactory: (origin) => new undici.Pool(origin, { connect: withDefaultServerName(undici.buildConnector({})) }),
+  })
   try {
     return await readJsonText(await undici.fetch(url, { dispatcher, ...fetchOptions() }))
   } finally {
     await dispatcher.destroy()
   }
+}
+
+/**
+ * The proxy agent passes the proxy's host as the TLS server name even if it is an IP address, which Node.js 26 rejects.
+ * Without a name, the connector sends only a host name, and verifies the certificate for either kind of host.
+ */
+function withDefaultServerName(connect: buildConnector.connector): buildConnector.connector {
+  return ({ servername: _servername, ...options }, callback) => connect(options, callback)
 }
 
 function fetchOptions(): { redirect: 'error'; signal: AbortSignal } {

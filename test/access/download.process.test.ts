@@ -9,6 +9,7 @@ import { createServer as createHttpsServer } from 'node:https'
 import { connect, createServer } from 'node:net'
 import type { Server, Socket } from 'node:net'
 import { join } from 'node:path'
+import { createSecureContext } from 'node:tls'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { compiled } from '../support/compiled.ts'
@@ -56,6 +57,14 @@ function proxying(server: Server): Server {
 }
 const proxy = await listen(proxying(createHttpServer()))
 const tlsProxy = await listen(proxying(createHttpsServer(tls)))
+const localhost = createSecureContext(await tlsFor('localhost'))
+/** It has a certificate only for clients that send its name. */
+const namedProxy = await listen(
+  proxying(
+    createHttpsServer({ SNICallback: (name, done) => done(null, name === 'localhost' ? localhost : undefined) }),
+  ),
+)
+const impostorProxy = await listen(proxying(createHttpsServer(await tlsFor('other.test'))))
 
 /** Downloads from each host with its variables, and returns the texts or the error messages. */
 async function downloads(...cases: readonly (readonly [host: string, variables: object])[]): Promise<string[]> {
@@ -84,6 +93,16 @@ t.test('keys come through the proxy, and directly if NO_PROXY lists their host',
   )
   t.same(results, Array(5).fill('["keys"]'))
   t.same(tunneled, [blocked, blocked, blocked])
+})
+
+t.test('a proxy with TLS is sent its host name, and must have a certificate for its name or address', async (t) => {
+  const results = await downloads(
+    [blocked, { HTTPS_PROXY: `https://user:s%40cret@${namedProxy.replace('127.0.0.1', 'localhost')}` }],
+    [blocked, { HTTPS_PROXY: `https://user:s%40cret@${impostorProxy}` }],
+    [blocked, { HTTPS_PROXY: `https://user:s%40cret@${impostorProxy.replace('127.0.0.1', 'localhost')}` }],
+  )
+  t.match(results, ['["keys"]', /Hostname.IP does not match/, /Hostname.IP does not match/])
+  t.same(tunneled, [blocked])
 })
 
 t.test('a failed download names its cause, the proxy and NO_PROXY, but not the password', async (t) => {
