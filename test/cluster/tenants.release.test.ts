@@ -30,7 +30,9 @@ const ca = await authority()
 const files = writeCredentials(t, 'n1', await certificate(ca, ['n1']), ca.certificate)
 const secureContext = createSecureContext({ ca: readFileSync(join(t.testdirName, 'n1.ca')) })
 const cluster = await ProcessCluster.prepare(t, 1)
-const through = ['env', `NODE_OPTIONS=--require "${join(directory, 'container.cjs')}"`]
+// Node.js 26 chooses these sizes in a real container of this size, and a far larger young generation outside it.
+const heapFlags = '--max-old-space-size=256 --max-semi-space-size=2'
+const through = ['env', `NODE_OPTIONS=${heapFlags} --require "${join(directory, 'container.cjs')}"`]
 const node = new ClusterNode(cluster.node('n1').place, cluster.members, cluster.directory, { through })
 const ports = { http: node.place.httpPort, redis: await freePort(), sentinel: await freePort() }
 node.start({

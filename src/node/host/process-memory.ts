@@ -42,12 +42,20 @@ export function liveHeapBytes(): number {
   return getHeapStatistics().used_heap_size
 }
 
-/** What an idle connection takes, rounded up from the most expensive transport. OpenSSL's buffers are outside the heap. */
+/** About what an idle connection of the most expensive transport takes. OpenSSL's buffers are outside the heap. */
 const connectionBytes = { heap: 8 * 1024, plain: 16 * 1024, encrypted: 48 * 1024 }
+/** The resident size of a busy node with the smallest lock table on Node.js 26, and the margin at which memory is low. */
+const processBytes = 224 * mebibyte
+const connectionsBytesMin = 16 * mebibyte
 
-/** Connections get a third of the machine's memory and a quarter of the heap, which the lock table leaves free. */
-function connectionsFor(sizes: { heapBytes: number; machineBytes: number }, usesTls: boolean): number {
-  const byMachine = sizes.machineBytes / 3 / (usesTls ? connectionBytes.encrypted : connectionBytes.plain)
+/**
+ * Connections get a third of the machine's memory and a quarter of the heap, which the lock table leaves free. In a small
+ * container, the process itself needs more than the other two thirds, so they get only what it leaves.
+ */
+export function connectionsFor(sizes: { heapBytes: number; machineBytes: number }, usesTls: boolean): number {
+  const spareBytes = Math.max(connectionsBytesMin, sizes.machineBytes - processBytes)
+  const budgetBytes = Math.min(sizes.machineBytes / 3, spareBytes)
+  const byMachine = budgetBytes / (usesTls ? connectionBytes.encrypted : connectionBytes.plain)
   return Math.floor(Math.min(byMachine, sizes.heapBytes / 4 / connectionBytes.heap))
 }
 

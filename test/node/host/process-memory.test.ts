@@ -1,7 +1,7 @@
 import t from 'tap'
 import { execFileSync } from 'node:child_process'
 import { pathToFileURL } from 'node:url'
-import { oldGenerationBytes, tableBytesFor } from '../../../src/node/host/process-memory.ts'
+import { connectionsFor, oldGenerationBytes, tableBytesFor } from '../../../src/node/host/process-memory.ts'
 import { root } from '../../support/compiled.ts'
 
 const mebibyte = 2 ** 20
@@ -10,6 +10,13 @@ t.test('the lock table gets a third of the available heap, limited by the memory
   const tableOf = (heap: number, machine: number) =>
     tableBytesFor({ heapBytes: heap * mebibyte, machineBytes: machine * mebibyte }) / mebibyte
   t.same([tableOf(524, 1024), tableOf(4144, 24_576), tableOf(4144, 512), tableOf(100, 1024)], [132, 1338, 59, 8])
+})
+
+t.test('connections get a third of the memory, unless the process itself needs more than the rest', async (t) => {
+  const connectionsOf = (machine: number, usesTls: boolean) =>
+    connectionsFor({ heapBytes: 4144 * mebibyte, machineBytes: machine * mebibyte }, usesTls)
+  t.same([connectionsOf(1024, true), connectionsOf(1024, false), connectionsOf(336, true)], [7281, 21_845, 2389])
+  t.same([connectionsOf(256, true), connectionsOf(256, false), connectionsOf(192, true)], [682, 2048, 341])
 })
 
 t.test('the limit of the old generation follows the flags as Node.js reads them', async (t) => {
