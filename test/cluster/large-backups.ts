@@ -28,13 +28,15 @@ export function backupOfLocks({ count, nameLength }: Size): Buffer {
   return backupOf(table.state, count, (n) => ({ ...held, ...identifiers(n), lock: lockName(n, nameLength) }))
 }
 
+/** The long names are those of the owners. They all differ, because Node.js 26 stores equal ones only once. */
 export function backupOfRuns({ count, nameLength }: Size): Buffer {
   const table = new Table()
   table.release(table.hold({ once: 'done' }).token)
   const run = [...toRecords(table.state)].find((record) => record.kind === 'run') ?? assert.fail()
   return backupOf(table.state, count, (n) => {
     const name = new Date(Date.UTC(2026, 0, 1, 0, n)).toISOString().replace('.000', '')
-    return { ...run, ...identifiers(n), lock: lockName(n % jobs, nameLength), name }
+    const owner = String(n).padEnd(nameLength, 'x')
+    return { ...run, ...identifiers(n), lock: asLockName(`job-${n % jobs}`), name, owner }
   })
 }
 

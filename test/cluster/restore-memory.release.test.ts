@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
-import { ClusterNode, freePort } from '../support/processes/process-cluster.ts'
+import { ClusterNode, freePort, until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { backupOfLocks, backupOfReleases, backupOfRuns } from './large-backups.ts'
 
@@ -39,6 +39,7 @@ async function restore(
 
 /** Returns the heap that the node asks for. */
 async function checkRejection(t: Test, node: ClusterNode): Promise<number> {
+  await until('the node has rejected the backup', async () => node.log.includes('it needs a heap of'))
   t.equal(await node.exited(), exitCodes.backup_damaged.code)
   t.notOk(existsSync(node.directory), 'no data directory was created')
   const [, heapMiB] = /--max-old-space-size=(\d+)/.exec(node.log) ?? assert.fail(node.log)
