@@ -73,7 +73,11 @@ t.test('a node that is down falls behind, and too many runs fill the history', a
   const alerts = { HoldfastMemberBehind: { peer: 'n3' }, HoldfastRunHistoryFull: {} }
   await expectAlerts(t, prometheus, alerts, async () => {
     await n3.kill()
-    // Each run takes two log entries.
-    for (let run = 0; run < 5100; run++) await client.once('billing/migrate', `schema-${run}`, () => {})
+    // The history holds about 2,550 runs. The deduplication records of many more would use up the quota on a fast machine.
+    for (let run = 0; run < 3000; run++) await client.once('billing/migrate', `schema-${run}`, () => {})
+    // Each run took two log entries. Proclamations add the rest of 10,000, and leave no such records.
+    await client.withLock('billing/progress', async ({ lock }) => {
+      for (let step = 0; step < 4200; step++) await lock.proclaim({ step })
+    })
   })
 })
