@@ -44,7 +44,7 @@ async function downloadThrough(proxy: URL, url: string): Promise<string> {
 
 /**
  * The proxy agent passes the proxy's host as the TLS server name even if it is an IP address, which Node.js 26 rejects.
- * Without a name, the connector sends only a host name, and verifies the certificate for either kind of host.
+ * By default, the connector sends a server name only if the host is not an IP address, and always verifies the certificate.
  */
 function withDefaultServerName(connect: buildConnector.connector): buildConnector.connector {
   return ({ servername: _servername, ...options }, callback) => connect(options, callback)

@@ -2,7 +2,7 @@
 import type { Host, Timer } from './host/host.ts'
 import { runAfterBacklog } from './host/stalls.ts'
 
-/** A turn that starts this much later than requested first reads the sockets, so that no timeout expires in error. */
+/** A turn that starts this much later than requested first reads the sockets, so that no timeout ignores an unread message. */
 const stallMs = 100
 
 export interface Turn {

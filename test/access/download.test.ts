@@ -1,4 +1,4 @@
-// Tests how a download reads `HTTPS_PROXY`. download.release.test.ts uses a real proxy.
+// Tests how a download reads `HTTPS_PROXY`. download.process.test.ts uses a real proxy.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import t from 'tap'

@@ -50,7 +50,7 @@ const connectionsBytesMin = 16 * mebibyte
 
 /**
  * Connections get a third of the machine's memory and a quarter of the heap, which the lock table leaves free. In a small
- * container, the process itself needs more than the other two thirds, so they get only what it leaves.
+ * container, the process itself needs more than the other two thirds, so connections get only the remainder.
  */
 export function connectionsFor(sizes: { heapBytes: number; machineBytes: number }, usesTls: boolean): number {
   const spareBytes = Math.max(connectionsBytesMin, sizes.machineBytes - processBytes)
