@@ -125,7 +125,12 @@ t.test('lookups find the same with the filter and without it, whatever is added 
         const isKnown = findRequestTombstone(tombstones, key(id)) !== null
         if (isKnown !== plain.has(id)) throw new Error(`${id} is ${isKnown ? '' : 'not '}recalled at step ${step}`)
         if (isKnown) continue
-        addRequestTombstone(tombstones, bucketAt(time), key(id), { how: 'withdrawn', token: null })
+        if (step % 2 === 0) addRequestTombstone(tombstones, bucketAt(time), key(id), { how: 'withdrawn', token: null })
+        else {
+          const release = { ...key(id), token: asToken(step), lock: asLockName('x') }
+          addTokenTombstone(tombstones, bucketAt(time), release.token, release.lock)
+          appendRelease(tombstones, bucketAt(time), release)
+        }
         plain.set(id, bucketAt(time))
       }
       if (tombstones.filter === null) throw new Error('the filter was never used')

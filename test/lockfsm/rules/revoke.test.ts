@@ -2,7 +2,8 @@ import t from 'tap'
 import { asLockName, asSessionId, asToken } from '../../../src/base/ids.ts'
 import { takenListedMax } from '../../../src/lockfsm/rules/taken-grants.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
-import { checkToken } from '../../../src/lockfsm/views/queries.ts'
+import { checkToken, viewLock } from '../../../src/lockfsm/views/queries.ts'
+import { viewSession } from '../../support/lockfsm/view-session.ts'
 import { eventsOf } from '../mirror.ts'
 import { openSession, Table } from '../table.ts'
 
@@ -213,4 +214,25 @@ t.test('the client of a revoked session hands its locks over by closing it', asy
   t.match(table.check(token), { valid: true, holders: [{ revoked: true, endsInMs: 30_000 }] })
   table.close(session)
   t.match(table.lastResult(next), { kind: 'granted' })
+})
+
+t.test('a holder shows whether its revocation would end its whole session', async (t) => {
+  const table = new RevokingTable()
+  table.hold({ lock: 'alone', session: table.openSupporting() })
+  table.hold({ lock: 'with-session', session: table.open() })
+  const revokesSession = (lock: string) => viewLock(table.state, asLockName(lock)).holders[0]?.revokesSession
+  t.same([revokesSession('alone'), revokesSession('with-session')], [undefined, true])
+})
+
+t.test('a session shows which of its grants are revoked', async (t) => {
+  const table = new RevokingTable()
+  const session = table.openSupporting()
+  for (const lock of ['x', 'y']) table.hold({ lock, session })
+  table.revoke()
+  t.match(viewSession(table.state, asSessionId(session)), {
+    holds: [
+      { lock: 'x', revoked: true },
+      { lock: 'y', revoked: undefined },
+    ],
+  })
 })
