@@ -20,10 +20,13 @@ final class Certificates {
   static final String BLOCK_RULE =
       "that starts on a line of its own, without indentation or a byte order mark";
 
-  /** Also matches a marker outside a well-formed block, which then fails to load. */
+  /**
+   * Also matches a marker outside a well-formed block, which then fails to load. The JDK would read
+   * a block without line breaks, which the other clients reject.
+   */
   private static final Pattern BLOCK =
       Pattern.compile(
-          "(?m)^-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----|CERTIFICATE-----");
+          "(?m)^-----BEGIN CERTIFICATE-----[^-]*^-----END CERTIFICATE-----|CERTIFICATE-----");
 
   private Certificates() {}
 
