@@ -186,6 +186,7 @@ t.test('a full list never drops a revoked grant, and one more revocation revokes
   for (const lock of ['before', 'after', 'last']) table.hold({ lock, session })
   table.break('before')
   t.match(table.revoke(), { revoked: takenListedMax, sessionCount: 0 })
+  t.match(viewLock(table.state, asLockName('last')).holders, [{ revokesSession: true }])
   table.break('after')
   t.same(
     table.renewal(session)['taken'],
