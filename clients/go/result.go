@@ -2,6 +2,8 @@ package holdfast
 
 import (
 	"context"
+	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"strings"
@@ -29,7 +31,14 @@ func stopSignalOf(ctx context.Context) stopSignal {
 
 // isIn reports whether the work's error repeats the signal.
 func (s stopSignal) isIn(err error) bool {
-	return s.err != nil && (errors.Is(err, s.cause) || errors.Is(err, s.err) || errors.Is(err, context.Canceled))
+	return s.err != nil && (errors.Is(err, s.cause) || errors.Is(err, s.err) || isCancellation(err))
+}
+
+// isCancellation reports whether err is how the standard library reports a canceled
+// context. database/sql rolls back the context's transaction, and a driver rejects a
+// statement that it has not yet sent as one on a bad connection.
+func isCancellation(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, sql.ErrTxDone) || errors.Is(err, driver.ErrBadConn)
 }
 
 // without returns the part of the work's error that does not merely repeat the

@@ -1,10 +1,11 @@
-// A handover cancels the context of a transaction at any moment. The Go recipes must then return that cancellation, because
-// the client reports any other error as a failure of the work.
+// A handover cancels the context of a transaction at any moment, and database/sql and its drivers report that in several
+// ways. With the Go recipes, the client must report none of them as a failure of the work.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { installPostgresGuard } from '../../src/guard/index.ts'
+import { TestCluster } from '../../src/testing/index.ts'
 import { transaction } from '../drill/recipes.ts'
 import { build, run } from '../go/go.ts'
 import { root } from '../support/compiled.ts'
@@ -26,30 +27,32 @@ interface Subject {
 
 const source = (file: string) => readFileSync(join(root, 'test/guards-real/go-cancellation', file), 'utf8')
 
-async function checkErrors(t: Test, { module, file, recipe, dataSource }: Subject): Promise<void> {
+async function checkReports(t: Test, { module, file, recipe, dataSource }: Subject): Promise<void> {
   const program = await build(t, module, {
     [join(module, 'main.go')]: source('main.go'),
     [join(module, file)]: replaceIn(source(file), '// THE RECIPE', recipe),
   })
-  t.strictSame(JSON.parse(await run([program, dataSource])), {
-    atEachStep: ['canceled'],
-    beforeCommit: 'canceled',
-    withOwnError: 'no price',
-    brokenConnection: 'driver: bad connection',
-    endedTransaction: 'sql: transaction has already been committed or rolled back',
+  await using cluster = await TestCluster.start({ nodes: 1 })
+  const output = await run([program, dataSource], module, { HOLDFAST_ENDPOINTS: cluster.endpoints.join() })
+  t.strictSame(JSON.parse(output), {
+    atEachStep: [],
+    beforeCommit: [],
+    withOwnError: ['no price'],
+    withJoinedError: ['no price\nsql: transaction has already been committed or rolled back'],
+    withoutCancellation: ['driver: bad connection'],
   })
 }
 
-t.test('with PostgreSQL, a canceled transaction returns the cancellation, and other errors remain', async (t) => {
+t.test('with PostgreSQL, a canceled transaction is no failure, and other errors are reported', async (t) => {
   const server = await startPostgres(t)
   await installPostgresGuard(await server.connect())
   const printed = transaction('Go', 'go')
   const recipe = printed.slice(printed.indexOf('func withGuard'))
-  await checkErrors(t, { module: join(root, 'test/go/guide'), file: 'postgres.go', recipe, dataSource: server.url })
+  await checkReports(t, { module: join(root, 'test/go/guide'), file: 'postgres.go', recipe, dataSource: server.url })
 })
 
-t.test('with MySQL, a canceled transaction returns the cancellation, and other errors remain', async (t) => {
+t.test('with MySQL, a canceled transaction is no failure, and other errors are reported', async (t) => {
   const { port } = await startMysql(t, 'mysql')
   const dataSource = `root@tcp(127.0.0.1:${port})/shop`
-  await checkErrors(t, { module: goDriversModule, file: 'mysql.go', recipe: mysqlRecipeCode('go'), dataSource })
+  await checkReports(t, { module: goDriversModule, file: 'mysql.go', recipe: mysqlRecipeCode('go'), dataSource })
 })

@@ -3,11 +3,10 @@ package main
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
-	"errors"
 	"fmt"
 
 	_ "github.com/go-sql-driver/mysql"
+	"holdfast.invalid/holdfast"
 )
 
 const (
@@ -15,8 +14,8 @@ const (
 	query      = "DO ?"
 )
 
-func transaction(ctx context.Context, db *sql.DB, work func(context.Context, *sql.Tx) error) error {
-	return withGuard(ctx, db, "orders", 1, work)
+func transaction(ctx context.Context, db *sql.DB, lock *holdfast.Lock, work func(context.Context, *sql.Tx) error) error {
+	return withGuard(ctx, db, lock.Name(), lock.Token(), work)
 }
 
 // THE RECIPE

@@ -1,10 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
-	"database/sql/driver"
-	"errors"
 	"fmt"
 
 	_ "github.com/jackc/pgx/v5/stdlib"
@@ -16,8 +15,7 @@ const (
 	query      = "SELECT $1::integer"
 )
 
-func transaction(ctx context.Context, db *sql.DB, work func(context.Context, *sql.Tx) error) error {
-	lock, _ := holdfast.Stub{Name: "orders"}.Lock(context.Background())
+func transaction(ctx context.Context, db *sql.DB, lock *holdfast.Lock, work func(context.Context, *sql.Tx) error) error {
 	return withGuard(ctx, db, lock, work)
 }
 
