@@ -2,8 +2,6 @@ package holdfast
 
 import (
 	"context"
-	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
 	"strings"
@@ -31,14 +29,7 @@ func stopSignalOf(ctx context.Context) stopSignal {
 
 // isIn reports whether the work's error repeats the signal.
 func (s stopSignal) isIn(err error) bool {
-	return s.err != nil && (errors.Is(err, s.cause) || errors.Is(err, s.err) || isCancellation(err))
-}
-
-// isCancellation reports whether err is how the standard library reports a canceled
-// context. database/sql rolls back the context's transaction, and a driver rejects a
-// statement that it has not yet sent as one on a bad connection.
-func isCancellation(err error) bool {
-	return errors.Is(err, context.Canceled) || errors.Is(err, sql.ErrTxDone) || errors.Is(err, driver.ErrBadConn)
+	return s.err != nil && (errors.Is(err, s.cause) || errors.Is(err, s.err) || errors.Is(err, context.Canceled))
 }
 
 // without returns the part of the work's error that does not merely repeat the

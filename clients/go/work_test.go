@@ -2,8 +2,6 @@ package holdfast
 
 import (
 	"context"
-	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
 	"net/http"
@@ -92,19 +90,6 @@ func TestStoppedWorkKeepsItsError(t *testing.T) {
 			wantText(t, err.Error(), "ship: ")
 			wantEqual(t, "looks like a shutdown", errors.Is(err, context.Canceled), !errors.Is(cause, ErrLost))
 		})
-	}
-}
-
-func TestErrorsOfACanceledTransactionRepeatTheStopSignal(t *testing.T) {
-	stop := stopSignal{context.Canceled, ErrClosed}
-	for _, errSQL := range []error{sql.ErrTxDone, driver.ErrBadConn} {
-		stopped := result{workErr: fmt.Errorf("ship: %w", errSQL), stop: stop}
-		wantEqual(t, "has failed after a stop", stopped.hasFailed(), false)
-		wantErr(t, stopped.err(), ErrClosed)
-		wantErr(t, stopped.err(), errSQL)
-
-		wantEqual(t, "has failed without a stop", result{workErr: errSQL}.hasFailed(), true)
-		wantEqual(t, "has failed with a second error", result{workErr: errors.Join(errSQL, errWork), stop: stop}.hasFailed(), true)
 	}
 }
 

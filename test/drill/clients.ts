@@ -109,7 +109,18 @@ async function goClient(t: Test): Promise<Client> {
       'ended :=': 'startOtherWork(client)\nended :=',
     },
   )
-  const standard = ['cmp', 'context', 'database/sql', 'errors', 'fmt', 'log', 'os', 'os/signal', 'syscall', 'time']
+  const standard = [
+    'context',
+    'database/sql',
+    'database/sql/driver',
+    'errors',
+    'fmt',
+    'log',
+    'os',
+    'os/signal',
+    'syscall',
+    'time',
+  ]
   const imports = [...standard, 'holdfast.invalid/holdfast'].map((path) => `import "${path}"`)
   // This module has the PostgreSQL driver.
   const directory = join(root, 'test/go/guide')

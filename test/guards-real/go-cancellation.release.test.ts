@@ -40,6 +40,7 @@ async function checkReports(t: Test, { module, file, recipe, dataSource }: Subje
     withOwnError: ['no price'],
     withJoinedError: ['no price\nsql: transaction has already been committed or rolled back'],
     withoutCancellation: ['driver: bad connection'],
+    afterStop: ['driver: bad connection'],
   })
 }
 

@@ -94,6 +94,14 @@ func (a application) failWork(workErr error) []string {
 	})
 }
 
+// failAfterStop fails a transaction that the stop does not cancel.
+func (a application) failAfterStop(workErr error) []string {
+	return a.lead(func(ctx context.Context, lock *holdfast.Lock, stop func()) error {
+		stop()
+		return transaction(context.WithoutCancel(ctx), a.db, lock, func(context.Context, *sql.Tx) error { return workErr })
+	})
+}
+
 func main() {
 	db, err := sql.Open(driverName, os.Args[1])
 	if err != nil {
@@ -111,6 +119,7 @@ func main() {
 		"withOwnError":        app.cancelWork(errOwn),
 		"withJoinedError":     app.cancelWork(errors.Join(errOwn, sql.ErrTxDone)),
 		"withoutCancellation": app.failWork(driver.ErrBadConn),
+		"afterStop":           app.failAfterStop(driver.ErrBadConn),
 	}
 	if err := errors.Join(json.MarshalWrite(os.Stdout, reports), client.Close()); err != nil {
 		log.Fatal(err)

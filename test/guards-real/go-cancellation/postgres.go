@@ -1,9 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"fmt"
 
 	_ "github.com/jackc/pgx/v5/stdlib"
