@@ -16,7 +16,7 @@ var (
 	encryptedKeyPattern = regexp.MustCompile(`BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: *4,ENCRYPTED`)
 )
 
-const blockRule = "with each marker on a line of its own, without indentation or a byte order mark"
+const blockRule = "with BEGIN and END on lines of their own, without indentation or a byte order mark"
 
 func parseCAs(files []source) (*x509.CertPool, error) {
 	certificates, err := certificatesIn(files[0])

@@ -119,7 +119,7 @@ function keyIn(text: string, file: string): KeyObject {
     return createPrivateKey(text)
   } catch {
     throw new CredentialsError(
-      `there is no private key in ${file}: it must be complete PEM that starts on a line of its own, without indentation`,
+      `there is no private key in ${file}: it must be complete PEM with BEGIN and END on lines of their own, without indentation`,
     )
   }
 }

@@ -102,7 +102,7 @@ t.test('files that peers or clients would reject are rejected, with the cause an
     [
       { ...good, key: good.certificate.trim() + good.key },
       ca,
-      /^there is no private key in own\.key: .* a line of its own/,
+      /^there is no private key in own\.key: .* on lines of their own/,
     ],
     [{ ...good, key: text('pkcs8-locked.key') }, ca, /^the key in own\.key has a passphrase/],
     [{ ...good, key: text('sec1-locked.key') }, ca, /^the key in own\.key has a passphrase/],

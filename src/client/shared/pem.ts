@@ -15,7 +15,7 @@ export interface ClientCertificate {
 const certificateBlock = /^-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----|CERTIFICATE-----/gm
 const keyBlock = /^-----BEGIN ((?:RSA |EC )?PRIVATE KEY)-----[^-]*-----END \1-----/m
 const encryptedKey = /BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: *4,ENCRYPTED/
-const blockRule = 'with each marker on a line of its own, without indentation or a byte order mark'
+const blockRule = 'with BEGIN and END on lines of their own, without indentation or a byte order mark'
 
 /** Returns all certificates in the file, or throws. */
 export function parseCertificates([source]: Sources): string {

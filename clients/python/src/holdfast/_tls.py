@@ -19,7 +19,7 @@ _SHARED_MEMORY = "/dev/shm"
 # It also matches a marker outside a well-formed block, which then fails to load.
 _CERTIFICATE = re.compile(r"(?m)^-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----|CERTIFICATE-----")
 _ENCRYPTED_KEY = re.compile(r"BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: *4,ENCRYPTED")
-_BLOCK_RULE = "with each marker on a line of its own, without indentation or a byte order mark"
+_BLOCK_RULE = "with BEGIN and END on lines of their own, without indentation or a byte order mark"
 
 
 @dataclass(frozen=True)

@@ -18,7 +18,7 @@ import java.util.regex.Pattern;
  */
 final class Certificates {
   static final String BLOCK_RULE =
-      "with each marker on a line of its own, without indentation or a byte order mark";
+      "with BEGIN and END on lines of their own, without indentation or a byte order mark";
 
   /**
    * Also matches a marker outside a well-formed block, which then fails to load. The JDK would read
