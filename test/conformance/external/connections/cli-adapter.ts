@@ -17,8 +17,15 @@ const work = `
 /** The process of each work by its token, and the latest one of each cell by the cell's name. */
 const pids = new Map<number | string, number>()
 
-function argumentsOf({ recipe, lock, cron = '', count, timeoutMs }: EnvironmentStart): readonly string[] {
-  if (recipe === 'schedule') return ['schedule', lock, cron]
+function argumentsOf({
+  recipe,
+  lock,
+  cron = '',
+  catchUpMs = 0,
+  count,
+  timeoutMs,
+}: EnvironmentStart): readonly string[] {
+  if (recipe === 'schedule') return ['schedule', lock, cron, '--catch-up', `${catchUpMs}ms`]
   if (recipe === 'partitions') return ['work', lock, '-n', String(count)]
   return ['run', lock, ...(timeoutMs === undefined ? ['--wait', '60s'] : ['--wait', '1s', `--timeout=${timeoutMs}ms`])]
 }

@@ -9,7 +9,8 @@ interface LockList {
   readonly locks: readonly { readonly holders: readonly object[]; readonly queueLength: number }[]
 }
 
-const schedule = { recipe: 'schedule', cron: '*/3 * * * * *' } as const
+// Its last run is due at once. A slow start could miss the run of a frequent schedule.
+const schedule = { recipe: 'schedule', cron: '@yearly', catchUpMs: 400 * 86_400_000 } as const
 const partitions = { recipe: 'partitions', count: 2 } as const
 
 // The first slash stays as it is, or the node would deny the call.

@@ -37,7 +37,7 @@ async function run(start: Line<EnvironmentStart>): Promise<void> {
   const work = hold.bind(null, start)
   const onError = (error: unknown): void => write(cell, { report: 'error', ...describe(error) })
   if (recipe === 'schedule') {
-    client.schedule(lock, cron, work, { ttlMs, onError })
+    client.schedule(lock, cron, work, { ttlMs, catchUpMs: start.catchUpMs ?? 0, onError })
   } else if (recipe === 'partitions') {
     client.partitions(lock, count, work, { ttlMs, onError })
   } else {
