@@ -87,7 +87,7 @@ export const OpenSessionResponse = Type.Object({
 const LostCount = Type.Optional(
   count(
     'number of locks that the session has lost so far: revoked, broken, ended by `maxHoldMs`, or released by a call ' +
-      'that did not name the session. Absent if none. When it increases, read the session',
+      'that did not name the session. Absent if none. When it increases, read the tokens of the session',
   ),
 )
 const TakenGrants = Type.Optional(
@@ -138,6 +138,13 @@ export const SessionView = Type.Object({
   waits: Type.Array(
     Type.Object({ lock: Type.String(), sequence: Sequence, position: Position, requestId: Type.String() }),
   ),
+  appliedIndex: AppliedIndex,
+})
+export const SessionTokensView = Type.Object({
+  session: SessionId,
+  tokens: Type.Array(Token, {
+    description: 'the tokens of all locks that the session holds, including revoked ones, in ascending order',
+  }),
   appliedIndex: AppliedIndex,
 })
 export const SessionsView = Type.Object({

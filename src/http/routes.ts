@@ -59,6 +59,7 @@ export const routes: readonly Route[] = [
     ['POST /v1/sessions/renew', operations.renewSessions, { bodyBytesMax: limits.renewalBodyBytesMax }],
     ['DELETE /v1/sessions/:session', operations.closeSession],
     ['GET /v1/sessions/:session', operations.readSession],
+    ['GET /v1/sessions/:session/tokens', operations.readSessionTokens],
     ['GET /v1/sessions', operations.listSessions],
   ]),
   ...tagged('locks', [

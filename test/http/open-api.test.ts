@@ -70,6 +70,7 @@ t.test('the OpenAPI document has exactly the routes of the API', (t) => {
     'GET /v1/pauses',
     'GET /v1/sessions',
     'GET /v1/sessions/{session}',
+    'GET /v1/sessions/{session}/tokens',
     'GET /v1/usage',
     'POST /v1/access/remove',
     'POST /v1/access/replicate',

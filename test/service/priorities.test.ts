@@ -37,6 +37,7 @@ t.test('L5 these operations have a role, and all others are ordinary', async (t)
     release: ['closeSession', 'releaseLock', 'releaseLocks'],
     cancellation: ['cancelRequest'],
     grantUpdate: ['confirmRun', 'downgradeLock'],
+    holderRead: ['readSessionTokens'],
     probe: ['health', 'readiness'],
   })
 })

@@ -41,7 +41,7 @@ function requestsScanned(state: LockState, command: Command): number {
 
 // A record that is past its deadline has no owner, even if it has not been removed yet.
 
-function ownerOfSession({ time }: LockState, session: Session | undefined): string | null {
+export function ownerOfSession({ time }: LockState, session: Session | undefined): string | null {
   return session === undefined || hasSessionEnded(session, time) ? null : session.identity
 }
 

@@ -37,6 +37,7 @@ import type { WithheldFields } from './withheld.ts'
 import { quarantineLeftMs } from '../state/quarantine.ts'
 import { scopeText } from '../state/scopes.ts'
 
+export { ownerOfSession } from '../rules/ownership.ts'
 export { withStoredRequestId } from '../rules/request-scope.ts'
 export { countOwnerless as ownerless, usedBy } from '../state/usage.ts'
 

@@ -194,7 +194,7 @@ class ReadCall {
 export class JsonLists {
   readonly #pieces = new Map<string, Buffer[]>()
 
-  append(name: string, items: readonly object[]): void {
+  append(name: string, items: readonly (object | number)[]): void {
     const pieces = this.#pieces.get(name) ?? []
     this.#pieces.set(name, pieces)
     if (items.length === 0) return

@@ -11,6 +11,8 @@ export type Role =
   | 'cancellation'
   /** Changes an existing grant, and neither acquires nor stores anything. */
   | 'grantUpdate'
+  /** Tells a holder which of its grants it still has. */
+  | 'holderRead'
   /** Reports whether the node is alive or ready. */
   | 'probe'
   | 'ordinary'
@@ -34,6 +36,7 @@ const treatments: Readonly<Record<Role, Treatment>> = {
   release: { priority: 'release', isUrgent: false, servesHolder: true },
   cancellation: { priority: 'cancellation', isUrgent: false, servesHolder: true },
   grantUpdate: { priority: 'ordinary', isUrgent: false, servesHolder: true },
+  holderRead: { priority: 'ordinary', isUrgent: false, servesHolder: true },
   probe: { priority: 'ordinary', isUrgent: true, servesHolder: false },
   ordinary: { priority: 'ordinary', isUrgent: false, servesHolder: false },
 }

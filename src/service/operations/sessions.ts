@@ -1,12 +1,15 @@
 // The operations on sessions: open, renew one or many, close, and read.
+import { noCredential } from '../../access/access.ts'
 import * as api from '../../api/index.ts'
 import { limits } from '../../api/limits.ts'
 import type { ProblemDetails } from '../../api/problem.ts'
 import { asSessionId } from '../../base/ids.ts'
 import type { SessionId } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
+import { ownerlessSession } from '../../lockfsm/views/ownerless.ts'
 import * as views from '../../lockfsm/views/queries.ts'
 import type { AuthContext } from '../auth/authorizer.ts'
+import { unauthenticated } from '../auth/permissions.ts'
 import { JsonLists } from '../core/reads.ts'
 import type { ReadResult } from '../core/reads.ts'
 import { InvalidRequest } from '../core/rejections.ts'
@@ -115,6 +118,28 @@ export const readSession = operation({
   view: (call) => (state) => ({ steps: showSession(state, asSessionId(call.params.session), call) }),
 })
 
+export const readSessionTokens = operation({
+  name: 'readSessionTokens',
+  role: 'holderRead',
+  requires: { permission: 'hold', on: 'someLock' },
+  metric: 'read_session_tokens',
+  summary: 'List the tokens of the locks that a session holds',
+  params: api.SessionParams,
+  query: api.ReadQuery,
+  responses: { ok: api.SessionTokensView },
+  errors: ['session_ended', 'session_unknown'],
+  isLong: true,
+  view:
+    ({ params, auth }) =>
+    (state) => {
+      const session = asSessionId(params.session)
+      const denial = tokensDenial(state, session, auth)
+      if (denial === null) return { steps: showTokens(state, session) }
+      auth.recordDenial(denial)
+      return { problem: denial }
+    },
+})
+
 export const listSessions = operation({
   name: 'listSessions',
   requires: { permission: 'read', on: 'someLock' },
@@ -176,4 +201,27 @@ function readablePart(session: views.SessionView, auth: AuthContext): views.Sess
     .filter(({ lock }) => permissions.on('read', lock))
     .map((wait) => ({ ...wait, requestId: auth.redactRequestId(wait.requestId, session.identity) }))
   return permissions.onAll('read') || holds.length + waits.length > 0 ? { ...session, holds, waits } : null
+}
+
+/** A token has at most 16 digits, so the response for the largest session has 3.4 MB, however long its lock names are. */
+function* showTokens(state: LockState, session: SessionId): Generator<void, ReadResult> {
+  const slices = views.sliceSession(state, session)
+  if (typeof slices === 'string') return { problem: noSession(`session_${slices}`, session) }
+  const lists = new JsonLists()
+  for (const { holds } of slices) {
+    const tokens = holds.map(({ token }) => token)
+    lists.append('tokens', tokens)
+    yield
+  }
+  return { ...ok({ session }), lists }
+}
+
+/** Every caller that may renew a session may read its tokens. A partial list would report held locks as lost. */
+function tokensDenial(state: LockState, id: SessionId, auth: AuthContext): ProblemDetails | null {
+  if (ownerlessSession(state, id) !== null) return null
+  // An anonymous caller must not learn which sessions of others exist.
+  if (auth.isAnonymous) return unauthenticated(noCredential)
+  const owner = views.ownerOfSession(state, state.sessions.get(id))
+  if (owner === null || owner === auth.identity || auth.permissions.onAll('read')) return null
+  return { code: 'forbidden', detail: 'the session belongs to another identity, and the caller may not read all locks' }
 }

@@ -98,6 +98,7 @@ async function recordSessions(api: Recorder, cluster: TestCluster): Promise<void
   await cluster.advance(1000)
   await api.record('POST /v1/sessions/renew', { body: { sessions: [session] } })
   await api.record(`GET /v1/sessions/${session}`)
+  await api.record(`GET /v1/sessions/${session}/tokens`)
   await api.record('GET /v1/sessions')
   await api.record(`DELETE /v1/sessions/${session}`, { status: 204 })
 }

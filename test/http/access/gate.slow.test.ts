@@ -135,6 +135,23 @@ t.test('an anonymous caller can only renew and end locks and sessions that have 
   isProblem(t, await stranger.lock('release', 'team/x', { token: owned }), 'unauthenticated')
 })
 
+t.test("a session's tokens are shown to every caller that may renew it, and hidden from other tenants", async (t) => {
+  const { as, using, node } = await startGuarded(t, team)
+  const before = await serve(node)
+  t.teardown(() => before.close())
+  const ownerless = await openSession(before)
+  const oldToken = tokenOf(await acquire(before, 'old', { session: ownerless }))
+  const session = await as('ann').openSession()
+  const token = tokenOf(await as('ann').lock('acquire', 'team/x', { session }))
+  for (const name of ['ann', 'root'] as const)
+    t.same((await as(name).get(`/v1/sessions/${session}/tokens`)).body['tokens'], [token], name)
+  isProblem(t, await as('bob').get(`/v1/sessions/${session}/tokens`), 'forbidden')
+  for (const caller of [using(null), as('ann')])
+    t.same((await caller.get(`/v1/sessions/${ownerless}/tokens`)).body['tokens'], [oldToken])
+  for (const id of [session, 's-999'])
+    isProblem(t, await using(null).get(`/v1/sessions/${id}/tokens`), 'unauthenticated')
+})
+
 t.test('an anonymous caller can cancel a request that has no owner', async (t) => {
   const { using, node } = await startGuarded(t, team)
   const before = await serve(node)

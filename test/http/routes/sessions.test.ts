@@ -129,6 +129,23 @@ t.test('every call for an ended session returns 410, and for an unknown one 404'
   t.same((await get(app, '/v1/locks/of-nobody')).body['holders'], [])
 })
 
+t.test("a session's tokens are those of its held and revoked locks, but not of its waits or lost locks", async (t) => {
+  const session = await openSession(app, { supportsRevoke: true })
+  const path = `/v1/sessions/${session}/tokens`
+  t.same((await get(app, path)).body, { session, tokens: [] })
+  const held = tokenOf(await acquire(app, 'tokens-held', { session }))
+  const revoked = tokenOf(await acquire(app, 'tokens-revoked', { session }))
+  const broken = tokenOf(await acquire(app, 'tokens-broken', { session }))
+  t.equal((await acquire(app, 'tokens-held', { session, waitMs: 60_000, pollMs: 0 })).status, 202)
+  t.equal((await post(app, '/v1/locks/tokens-revoked/revoke', { token: revoked })).status, 200)
+  t.equal((await post(app, '/v1/locks/tokens-broken/break', { token: broken })).status, 200)
+  t.same((await get(app, path)).body, { session, tokens: [held, revoked] })
+  t.match((await get(app, `${path}?consistency=stale`)).body, { tokens: [held, revoked], appliedIndex: Number })
+  await remove(app, `/v1/sessions/${session}`)
+  isProblem(t, await get(app, path), 'session_ended', { session })
+  isProblem(t, await get(app, '/v1/sessions/nobody/tokens'), 'session_unknown')
+})
+
 t.test('a retried open fails with session_ended if the session has ended meanwhile', async (t) => {
   const requestId = 'reopen-0123456789'
   const session = await openSession(app, { requestId })

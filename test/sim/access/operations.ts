@@ -189,6 +189,11 @@ export const apiCalls: Readonly<Record<OperationName, Draw>> = {
     const params = { session: targets.session() }
     return { ...list(targets), params, mayNeed: (who) => targets.areOwn || who.may('read', '*') }
   },
+  readSessionTokens(targets) {
+    const params = { session: targets.session() }
+    const mayNeed: Rule = (who) => targets.areOwn || who.may('read', '*')
+    return { params, query: consistency(targets), needs: onAny('hold'), mayNeed }
+  },
   listSessions: list,
 
   readJob: readOfLock,
