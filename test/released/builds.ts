@@ -1,7 +1,7 @@
 // The builds under test: the current one, and every release. A release is compiled from the git history when its files
 // are first needed, unless it is cached.
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type * as Client from '../../src/client/index.ts'
 import { newestClusterVersion, oldestServedVersion } from '../../src/lockfsm/state/version.ts'
@@ -24,9 +24,10 @@ const history = [
   { version: '1.3.0', commit: '0b38893c8bb0f44c43f590693b974e523917cf8c', clusterVersion: 10 },
 ]
 
-/** The packages that releases load at run time, whether they declare or bundle them. */
-const runtimePackages = [
-  ...['level', 'classic-level', 'msgpackr', 'commander', 'croner', 'prom-client', 'typebox', 'wasmoon-lua5.1'],
+/** The development dependencies that a release needs in order to be bundled and to run. */
+const productPackages = [
+  ...['esbuild', 'htm', 'preact', 'swagger-ui-dist', 'typebox', 'wasmoon-lua5.1'],
+  // Release 0.2.0 also lists the packages of its server there.
   ...[
     'fastify',
     'find-my-way',
@@ -151,17 +152,12 @@ function compile(commit: string, directory: string): void {
     run('sh', ['-c', extract, temporary], root)
     // A release may import types from packages that are no longer installed.
     run(join(root, 'node_modules/.bin/tsc'), ['-p', '.', '--noCheck'], temporary)
+    // Only after compiling, because tsc cannot emit declarations that refer to a node_modules inside another.
+    installPackages(temporary)
     // From 0.3.0 on, the node and the CLI run from bundles.
     const bundler = './scripts/pack/program-bundles.mjs'
-    if (existsSync(join(temporary, bundler))) {
-      // From 0.6.0 on, the bundler copies files from the packages in its working directory.
-      symlinkSync(join(root, 'node_modules'), join(temporary, 'node_modules'))
+    if (existsSync(join(temporary, bundler)))
       run(process.execPath, ['-e', `import('${bundler}').then(({ bundlePrograms }) => bundlePrograms())`], temporary)
-      unlinkSync(join(temporary, 'node_modules'))
-    }
-    // Only after compiling, because tsc cannot emit declarations that refer to a node_modules inside another.
-    if (!canUseOurPackages(temporary))
-      run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'], temporary)
     renameSync(temporary, directory)
   } catch (error) {
     // Another process, such as a second job of the hunt, may have compiled the release in the meantime.
@@ -171,13 +167,14 @@ function compile(commit: string, directory: string): void {
   }
 }
 
-/** Node.js finds our packages from the cache directory. They will do if they differ only in their patch versions. */
-function canUseOurPackages(checkout: string): boolean {
-  const [theirs, ours] = [checkout, root].map((directory) => readJson(directory, 'package-lock.json').packages)
-  return runtimePackages.every((name) => {
-    const [needed, installed] = [theirs, ours].map((lock) => lock[`node_modules/${name}`]?.version.split('.', 2).join())
-    return needed === undefined || needed === installed
-  })
+/** Installs the packages of a release at the versions in its own lock file, except those that only its tests need. */
+function installPackages(checkout: string): void {
+  const manifest = readJson(checkout, 'package.json')
+  const needed = Object.entries(manifest.devDependencies).filter(([name]) => productPackages.includes(name))
+  manifest.devDependencies = Object.fromEntries(needed)
+  writeFileSync(join(checkout, 'package.json'), JSON.stringify(manifest, null, 2))
+  const everything = ['--include=dev', '--include=optional']
+  run('npm', ['ci', ...everything, '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'], checkout)
 }
 
 function run(command: string, args: readonly string[], cwd: string): void {

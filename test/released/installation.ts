@@ -6,7 +6,6 @@ import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import type { Test } from 'tap'
 import { createKey } from '../../src/access/access-keys.ts'
 import { routes } from '../../src/http/routes.ts'
-import { root } from '../support/compiled.ts'
 import { callCluster } from '../support/processes/http-client.ts'
 import { ClusterNode, freePort, until } from '../support/processes/process-cluster.ts'
 import { withRedis } from '../support/processes/redis-command.ts'
@@ -43,7 +42,7 @@ export function install(build: Build, directory: string): void {
   const filter = (path: string): boolean => !/\.(map|cache|ts)$/.test(path)
   for (const path of ['package.json', 'build/src', 'build/bundled', 'src/console'])
     cpSync(join(build.directory, path), join(directory, path), { recursive: true, filter })
-  symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'))
+  symlinkSync(join(build.directory, 'node_modules'), join(directory, 'node_modules'))
 }
 
 export interface Scenario {
