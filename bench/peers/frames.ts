@@ -20,7 +20,7 @@ export class FramedSocket {
   constructor({ host, port }: Address, framing: Framing) {
     this.#framing = framing
     this.#socket = connect({ host, port, noDelay: true })
-    this.#socket.on('data', (bytes) => this.#onData(bytes))
+    this.#socket.on('data', (bytes: Buffer) => this.#onData(bytes))
     this.#socket.on('error', () => {})
     this.#socket.on('close', () => framing.onBroken(new Error(`${host}:${port} closed the connection`)))
   }

@@ -14,7 +14,7 @@ export const libraries = ['client', 'guard', 'otel', 'testing']
 export const asCommonJs = {
   format: 'cjs',
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   define: { 'import.meta.url': 'fileUrl' },
   banner: { js: `'use strict';const fileUrl = require('node:url').pathToFileURL(__filename).href;` },
 }

@@ -30,7 +30,7 @@ const cachedBundles = {
 export const bundling = {
   bundle: true,
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   minifyWhitespace: true,
   minifySyntax: true,
   lineLimit: 120,

@@ -22,7 +22,7 @@ export async function workerTextOf(entryPoint) {
     write: false,
     format: 'cjs',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     minify: true,
     logLevel: 'warning',
   })

@@ -82,7 +82,7 @@ function subscribe(
 
 /** Runs each operation of a tracing channel inside `wrap`. Returns a function that unsubscribes. */
 function around<Message extends TraceMessage>(
-  { start }: TracingChannel<unknown, Message>,
+  { start }: TracingChannel<object, Message>,
   wrap: <Result>(message: Message, run: () => Promise<Result>) => Promise<Result>,
 ): () => void {
   return subscribe(start, (published) => {

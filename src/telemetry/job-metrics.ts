@@ -1,5 +1,5 @@
 // The metrics of individual jobs. They are built for each scrape, because a caller sees only the jobs that it may read.
-import { Counter, Gauge, Registry } from 'prom-client'
+import { Counter, Gauge, Registry } from '@prometheus-io/client'
 import type { LockState } from '../lockfsm/state/state.ts'
 import { isOverdue, jobHealth } from '../lockfsm/views/jobs.ts'
 import type { JobHealth } from '../lockfsm/views/jobs.ts'

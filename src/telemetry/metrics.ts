@@ -1,6 +1,6 @@
 // The Prometheus metrics of a node. During a call only plain numbers are updated. They become metrics, together with
 // values from the node's state, when the metrics are scraped.
-import { Counter, Gauge, Histogram, Registry } from 'prom-client'
+import { Counter, Gauge, Histogram, Registry } from '@prometheus-io/client'
 import type { ErrorCode } from '../api/errors.ts'
 import { sharedSettingsOf } from '../base/config-source.ts'
 import { slownessCauses } from '../base/enums.ts'
@@ -235,10 +235,10 @@ interface MetricOptions {
 }
 
 /**
- * A histogram over buckets that are counted elsewhere. prom-client's own builds and hashes a label set for every
+ * A histogram over buckets that are counted elsewhere. The library's own looks up a label set for every
  * observation, which is too slow to do for every call.
  */
-class LatencyHistogram extends Histogram {
+class LatencyHistogram extends Histogram<string> {
   readonly #options: MetricOptions
   readonly #read: () => Samples<LatencyBuckets>
 

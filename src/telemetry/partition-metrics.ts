@@ -3,7 +3,7 @@
 //
 // A group without workers may have finished its work, and the lock table cannot tell that from an outage. So its
 // partitions do not count as not running, and it has an alert of its own.
-import { Gauge, Registry } from 'prom-client'
+import { Gauge, Registry } from '@prometheus-io/client'
 import type { LockName } from '../base/ids.ts'
 import type { LockState } from '../lockfsm/state/state.ts'
 import { groupNames, summarizeGroups } from '../lockfsm/views/partitions.ts'
@@ -41,7 +41,7 @@ export function partitionMetricsText(state: LockState, isReadable: (lock: string
 }
 
 function createMetrics(registry: Registry) {
-  const gauge = (name: string, help: string, labelNames = ['group']): Gauge =>
+  const gauge = (name: string, help: string, labelNames = ['group']): Gauge<string> =>
     new Gauge({ name: `holdfast_${name}`, help, labelNames, registers: [registry] })
   return {
     partitions: gauge(

@@ -1,6 +1,6 @@
 // The metrics that are a single number in the lock table. They are built for each scrape, because a node must omit them
 // until it has loaded its table, and a registered metric without labels always has a value.
-import { Counter, Gauge, Registry } from 'prom-client'
+import { Counter, Gauge, Registry } from '@prometheus-io/client'
 import type { LockState } from '../lockfsm/state/state.ts'
 import { countOwnerless } from '../lockfsm/state/usage.ts'
 import { historyBytesMax } from '../lockfsm/views/jobs.ts'

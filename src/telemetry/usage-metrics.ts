@@ -1,5 +1,5 @@
 // The metrics of usage per identity. They are built for each scrape, because what they show depends on the caller.
-import { Gauge, Registry } from 'prom-client'
+import { Gauge, Registry } from '@prometheus-io/client'
 
 interface UsageSample {
   readonly identity: string
@@ -10,7 +10,7 @@ interface UsageSample {
 
 export function usageMetricsText(samples: readonly UsageSample[]): Promise<string> {
   const registry = new Registry()
-  const gauge = (name: string, help: string): Gauge =>
+  const gauge = (name: string, help: string): Gauge<'identity' | 'resource'> =>
     new Gauge({ name: `holdfast_${name}`, help, labelNames: ['identity', 'resource'], registers: [registry] })
   const usage = gauge(
     'identity_usage',

@@ -123,7 +123,7 @@ t.test('the reported consequences equal the difference in what callers may do', 
     ])
     if (real !== reported) throw new Error(`reported ${reported}, but the difference is ${real}`)
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: runCount(1000) }))
+  await t.resolves(fc.assert(property, { numRuns: runCount(1000) }))
 })
 
 t.test('a new expiry of a valid key is a consequence, and a new note is not', async (t) => {

@@ -7,7 +7,7 @@ t.test('lines are the same wherever the stream is cut into chunks', async () => 
   const line = fc
     .string({ unit: 'binary', maxLength: 20 })
     .filter((text) => !text.includes('\n') && !/\p{Cs}/u.test(text))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(line, { maxLength: 8 }), fc.array(fc.nat(200)), (lines, cuts) => {
       const bytes = Buffer.from(lines.map((text) => `${text}\n`).join(''))
       const at = [0, ...cuts.map((cut) => cut % (bytes.length + 1)).sort((a, b) => a - b), bytes.length]

@@ -3,7 +3,7 @@ import t from 'tap'
 import { TransientMap, TransientSet } from '../../src/base/transient.ts'
 
 t.test('a TransientMap has the same entries in the same order as a Map, however often it is copied', async (t) => {
-  const steps = fc.sample(fc.tuple(fc.boolean(), fc.nat(40)), { numRuns: 10_000 })
+  const steps = await fc.sample(fc.tuple(fc.boolean(), fc.nat(40)), { numRuns: 10_000 })
   const transient = new TransientMap()
   const model = new Map()
   const differing = steps.findIndex(([isSet, key], step) => {

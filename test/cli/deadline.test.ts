@@ -25,7 +25,7 @@ t.test('the next check is never later than a signal is due, and always within 20
     graceMs: fc.integer({ min: 0, max: 50_000 }),
     isTerminated: fc.boolean(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(states, (state) => {
       const due = dueAction(state)
       if (due.kind !== 'check_again') return true
@@ -61,7 +61,7 @@ t.test('every watchdog message survives a round trip', async (t) => {
     }),
     fc.record({ kind: fc.constant('done' as const) }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(word, (word) => {
       const line = writeMessage(word)
       t.ok(line.endsWith('\n'))

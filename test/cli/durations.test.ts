@@ -42,7 +42,7 @@ t.test('a duration without a unit or number, or with a sign, a blank or an unkno
 })
 
 t.test('a duration is printed rounded down, and the text can be parsed again', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 400 * 86_400_000 }), (ms) => {
       const shown = parseDuration(durationText(ms))
       return shown !== null && shown <= ms && ms - shown < Math.max(100, ms / 10, 1000)

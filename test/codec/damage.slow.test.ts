@@ -33,7 +33,7 @@ const samples = {
 
 for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
   t.test(`a ${name} truncated at any byte is rejected, unless the cut is between two commands`, async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, (bytes) => {
         for (let length = 0; length < bytes.length; length++) {
           const refused = isRejected(() => decode(bytes.subarray(0, length)))
@@ -46,7 +46,7 @@ for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
   })
 
   t.test(`an intact ${name} decodes to a value whose fields are all valid`, async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, (bytes) => checkFields(decode(bytes))),
       { numRuns: 300 },
     )
@@ -54,7 +54,7 @@ for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
   })
 
   t.test(`a ${name} with a flipped bit is rejected, or decodes to a value whose fields are all valid`, async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, (bytes) => {
         const damaged = Buffer.from(bytes)
         for (let bit = 0; bit < 8 * bytes.length; bit++) {
@@ -72,7 +72,7 @@ for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
   })
 
   t.test(`random bytes never make the decoder of a ${name} throw anything but a FormatError`, async (t) => {
-    fc.assert(
+    await fc.assert(
       // `isRejected` rethrows every other error.
       fc.property(fc.uint8Array({ maxLength: 200, size: 'max' }), (bytes) => void isRejected(() => decode(bytes))),
       { numRuns: runCount(2000) },
@@ -81,7 +81,7 @@ for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
   })
 
   t.test(`a ${name} followed by a few extra bytes is rejected`, async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, fc.uint8Array({ minLength: 1, maxLength: 5 }), (bytes, more) => {
         const both = Buffer.concat([bytes, more])
         // A payload is a sequence of commands, but these bytes are too few for another one.

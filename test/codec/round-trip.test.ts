@@ -25,7 +25,7 @@ function same(ours: unknown, theirs: unknown): void {
 }
 
 t.test('every command decodes to itself', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(numberedCommand, (value) => same(value, decodeCommand(encodeCommand(value)))),
     { numRuns: 500 },
   )
@@ -33,7 +33,7 @@ t.test('every command decodes to itself', async (t) => {
 })
 
 t.test('every frame, and every Raft message in it, decodes to itself', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(frame, (value) => same(value, decodeFrame(encodeFrame(value)))),
     { numRuns: 1000 },
   )
@@ -43,7 +43,7 @@ t.test('every frame, and every Raft message in it, decodes to itself', async (t)
 t.test(
   'the payload of an entry is its encoded commands one after the other, and is empty without commands',
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(numberedCommand, { maxLength: 30 }), (values) => {
         const payload = Buffer.concat(values.map(encodeCommand))
         same(values, decodePayload(payload))
@@ -54,7 +54,7 @@ t.test(
 )
 
 t.test('equal values have the same encoding, so it can be hashed', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(frame, (value) => {
       if (!isDeepStrictEqual(encodeFrame(value), encodeFrame(structuredClone(value))))
         throw new Error('the bytes differ')
@@ -64,7 +64,7 @@ t.test('equal values have the same encoding, so it can be hashed', async (t) => 
 })
 
 t.test('encoded bytes are not overwritten when more values are encoded (B39)', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(frame, { minLength: 2, maxLength: 40 }), (values) => {
       const kept = values.map((value) => ({ bytes: encodeFrame(value), copy: Buffer.from(encodeFrame(value)) }))
       for (const { bytes, copy } of kept) if (!copy.equals(bytes)) throw new Error('the bytes were overwritten')
@@ -93,7 +93,7 @@ t.test('B132 a new Packr with default options decodes everything to arrays of pl
     ['number', 'bigint', 'string', 'boolean'].includes(typeof value) ||
     value instanceof Uint8Array ||
     (Array.isArray(value) && value.every(isPlain))
-  fc.assert(
+  await fc.assert(
     fc.property(frame, numberedCommand, (someFrame, someCommand) => {
       for (const bytes of [encodeFrame(someFrame), encodeCommand(someCommand)]) {
         const value: unknown = new Packr().unpack(bytes)
@@ -105,7 +105,7 @@ t.test('B132 a new Packr with default options decodes everything to arrays of pl
 })
 
 t.test('an encoded command contains no field names: fields are identified by their position', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(numberedCommand, ({ commandId, command }) => {
       const bytes = Buffer.from(encodeCommand({ commandId, command }))
       // The lock mode is encoded as a string, and one mode (`permits`) is also a field name.

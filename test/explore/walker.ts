@@ -38,7 +38,7 @@ async function walk({ world, statesMax, secondsMax, seed }: ExplorationRequest):
       const violation = report.violation && { ...report.violation, script: [...script, ...report.violation.script] }
       say({ report: { ...report, violation }, isLast })
     }
-    if (isLast) return process.disconnect()
+    if (isLast) return process.disconnect?.()
   }
 }
 

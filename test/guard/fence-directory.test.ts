@@ -52,7 +52,7 @@ async function alone(disk: ModelDisk, task: Task): Promise<WriteOutcome['kind']>
 
 t.test('however the steps of several processes interleave, no lower token writes after a higher one', async (t) => {
   await fc.assert(
-    fc.asyncProperty(tasks, draws, async (all, numbers) => {
+    fc.property(tasks, draws, async (all, numbers) => {
       const disk = new ModelDisk(drawing(numbers))
       const ended = start(disk, all)
       await disk.run(go)
@@ -76,7 +76,7 @@ t.test('however the steps of several processes interleave, no lower token writes
 
 t.test('processes that die between any two steps neither block nor mislead the others', async (t) => {
   await fc.assert(
-    fc.asyncProperty(tasks, draws, async (all, numbers) => {
+    fc.property(tasks, draws, async (all, numbers) => {
       const draw = drawing(numbers)
       const disk = new ModelDisk(draw)
       const ended = start(disk, all)
@@ -98,7 +98,7 @@ t.test('processes that die between any two steps neither block nor mislead the o
 
 t.test('after a power failure at any moment, every token that has acted or written is still recorded', async (t) => {
   await fc.assert(
-    fc.asyncProperty(tasks, draws, fc.nat(60), async (all, numbers, steps) => {
+    fc.property(tasks, draws, fc.nat(60), async (all, numbers, steps) => {
       let left = steps
       const disk = new ModelDisk(drawing(numbers))
       const ended = start(disk, all)

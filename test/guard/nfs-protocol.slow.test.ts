@@ -18,7 +18,7 @@ t.test(
   async (t) => {
     const results = new Set<string>()
     await fc.assert(
-      fc.asyncProperty(scenarios(anyFaults), async (scenario) => {
+      fc.property(scenarios(anyFaults), async (scenario) => {
         const { world, violation } = await runScenario(scenario, currentProtocol)
         for (const { result } of world.history) results.add(result)
         if (violation !== null) throw new Error([violation, ...world.scheduler.trace].join('\n'))
@@ -31,7 +31,10 @@ t.test(
 
 t.test('the same search finds each fault of the local protocol on NFS, and none without those faults', async (t) => {
   const violationWith = async (faults: Partial<ClientFaults>): Promise<string | null> => {
-    for (const scenario of fc.sample(scenarios(fc.constant({ ...noFaults, ...faults })), { numRuns: 150, seed: 1 })) {
+    for (const scenario of await fc.sample(scenarios(fc.constant({ ...noFaults, ...faults })), {
+      numRuns: 150,
+      seed: 1,
+    })) {
       const { world } = await runScenario(scenario, localProtocol)
       const violation = findViolation(world.history, scenario.exists ? 'original' : null, { isLocal: () => true })
       if (violation !== null) return violation

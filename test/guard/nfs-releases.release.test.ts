@@ -28,7 +28,7 @@ t.test('calls of 1.1.0 and of the current code together behave like those of a f
   const faults = anyFaults.map((drawn) => ({ ...drawn, timeoutRate: 0 }))
   const choices = fc.array(fc.boolean(), { minLength: 14, maxLength: 14 })
   await fc.assert(
-    fc.asyncProperty(scenarios(faults), choices, async (scenario, isReleased) => {
+    fc.property(scenarios(faults), choices, async (scenario, isReleased) => {
       const mixed = mixedProtocol(isReleased)
       // Only the current code removes old receipts, so it makes the search's last read.
       const read: Protocol['read'] = (file) => (file.token === 5 ? currentProtocol : mixed).read(file)

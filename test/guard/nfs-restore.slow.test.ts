@@ -19,7 +19,7 @@ async function checkRestored(t: Test, world: World, message: string): Promise<vo
 
 t.test('no restore is undone, however the calls since the backup have overlapped', async () => {
   await fc.assert(
-    fc.asyncProperty(scenarios(anyFaults), anyRestoreTool, async (scenario, tool) => {
+    fc.property(scenarios(anyFaults), anyRestoreTool, async (scenario, tool) => {
       const { world, violation } = await runRestore(scenario, tool)
       if (violation !== null) throw new Error([violation, ...world.scheduler.trace].join('\n'))
     }),

@@ -48,7 +48,7 @@ export async function keepsHighestTokens(t: Test, tokens: HighestTokens, runs: n
       ),
     )
     await fc.assert(
-      fc.asyncProperty(model, async (sequence) => {
+      fc.property(model, async (sequence) => {
         const resource = fresh()
         let highest = 0
         for (const token of sequence) {

@@ -181,7 +181,7 @@ t.test('every random request for any operation gets a documented response', asyn
       ? slow.push(call(each).catch((error) => void t.error(error)))
       : call(each)
   await fc.assert(
-    fc.asyncProperty(batch, async (requests) => {
+    fc.property(batch, async (requests) => {
       created.round++
       await Promise.all(requests.map(async (each) => callSoon(each)))
     }),
@@ -219,7 +219,7 @@ t.test('random bytes get a documented response or none', async (t) => {
   )
   let answered = 0
   await fc.assert(
-    fc.asyncProperty(bytes, async (sent) => {
+    fc.property(bytes, async (sent) => {
       const answer = await send(Buffer.concat([sent, Buffer.from('\r\n\r\n\r\n')]))
       // The server waits for the rest of an incomplete request.
       if (Number.isNaN(answer.status)) return

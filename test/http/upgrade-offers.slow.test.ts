@@ -155,7 +155,7 @@ t.test('pipelined offers that are split, truncated or reset at any byte leave no
     hangUp: fc.constantFrom('end', 'destroy', 'resetAndDestroy'),
   })
   await fc.assert(
-    fc.asyncProperty(conversation, async ({ isSecure, text, packetSizes, hangUp }) => {
+    fc.property(conversation, async ({ isSecure, text, packetSizes, hangUp }) => {
       using client = await dial(isSecure)
       let sent = 0
       for (const size of packetSizes) {

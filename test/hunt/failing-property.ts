@@ -5,5 +5,5 @@ import { fc } from '../support/fast-check.ts'
 t.test('a test without a property', async (t) => t.fail('the hunt must not run this'))
 
 t.test("a property's value (it depends on the seed)", async (t) => {
-  t.fail(`drew ${fc.sample(fc.noBias(fc.nat()), 1).join()}`)
+  t.fail(`drew ${(await fc.sample(fc.noBias(fc.nat()), { numRuns: 1 })).join()}`)
 })

@@ -3,7 +3,7 @@ import { importsOf, read, sourcesIn } from '../repo/sources.ts'
 import { compiled } from '../support/compiled.ts'
 import type { Search } from './hunt.ts'
 
-const propertyCall = /\bfc\.(assert|check|sample)\(/
+const propertyCall = /\b(fc\.(assert|sample)|checkProperty)\(/
 
 /** The test files that check a property, directly or in imported test code. */
 export function propertyFiles(): readonly string[] {

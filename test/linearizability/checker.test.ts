@@ -72,7 +72,7 @@ t.test('overlapping reads and pending writes do not cause a combinatorial search
   for (const many of [reads, writes]) t.equal(linearize([...many, read(99, 101, 102)], register, 100).kind, 'broken')
 })
 
-t.test('on small histories, the checker agrees with a search through every order', (t) => {
+t.test('on small histories, the checker agrees with a search through every order', async (t) => {
   const operation = fc.record({
     isWrite: fc.boolean(),
     value: fc.integer({ min: 0, max: 2 }),
@@ -80,7 +80,7 @@ t.test('on small histories, the checker agrees with a search through every order
     lasts: fc.oneof(fc.integer({ min: 0, max: 5 }), fc.constant(Infinity)),
   })
   let broken = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 5 }), (drawn) => {
       const operations = drawn.map(({ isWrite, value, calledAt, lasts }) =>
         isWrite ? write(value, calledAt, calledAt + lasts) : read(value, calledAt, calledAt + Math.min(lasts, 9)),
@@ -92,7 +92,6 @@ t.test('on small histories, the checker agrees with a search through every order
     { numRuns: 3000 },
   )
   t.ok(broken > 300, 'many of the histories are broken')
-  t.end()
 })
 
 /**

@@ -9,7 +9,7 @@ import { anyWorld } from './world.ts'
 t.test('S1 S7 H74 the guarantees hold during a backlog, and a reloaded copy behaves identically', async (t) => {
   const seen = new Set<string>()
   const property = fc.property(anyWorld, anyWorkBudget, (entries, budget) => checkBacklogs(entries, budget, seen))
-  for (const seed of seedsWith(1)) fc.assert(property, { numRuns: 100, seed })
+  for (const seed of seedsWith(1)) await fc.assert(property, { numRuns: 100, seed })
   t.same(
     [...backlogKinds, 'deferred', 'lock_held'].filter((kind) => !seen.has(kind)),
     [],

@@ -55,7 +55,7 @@ t.test('the counts do not change once the code is hot', async (t) => {
 
 t.test('H74 the steps of an entry do not grow with anything that its budget does not charge', async (t) => {
   await fc.assert(
-    fc.asyncProperty(anyPlan, async (plan) => {
+    fc.property(anyPlan, async (plan) => {
       deepStrictEqual(findGrowth(await countSteps(plan, 1), await countSteps(plan, scaleMax)), [])
     }),
     { examples: [[fullPlan], [backoffsPlan]], numRuns: 1 + runCount(5) },

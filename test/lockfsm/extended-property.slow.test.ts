@@ -23,7 +23,7 @@ t.test('S1 S4 S7 key transactions, retries and checkpoints are correct in the ex
     checkExtendedHistory(history, limits, count++ % 5 === 0 ? { seen, disk } : { seen })
     for (const change of disk.told) seen.add(change)
   })
-  for (const seed of seedsWith(1)) fc.assert(property, { numRuns: 100, seed, unbiased: true })
+  for (const seed of seedsWith(1)) await fc.assert(property, { numRuns: 100, seed, plugins: [fc.unbiased()] })
   t.same(
     situations.filter((situation) => !seen.has(situation)),
     [],

@@ -71,7 +71,7 @@ function live(entries: readonly WorldEntry[]): number {
 t.test('S7 the guarantees hold during mass expiry, and a reloaded copy behaves identically', async (t) => {
   let leftOver = 0
   for (const seed of seedsWith(1))
-    fc.assert(
+    await fc.assert(
       fc.property(anyWorld, (entries) => void (leftOver += live(entries))),
       { numRuns: 15, seed },
     )

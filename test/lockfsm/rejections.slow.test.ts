@@ -44,7 +44,7 @@ function applyAlone(state: LockState, time: number, numbered: NumberedCommand): 
 
 t.test('a rejected command changes nothing, whatever its kind and however invalid its numbers', async (t) => {
   for (const seed of seedsWith(16))
-    fc.assert(
+    await fc.assert(
       fc.property(anyHistory, anyLimits, (history, limits) => {
         const state = newest(limits)
         for (const { movedMs, commands } of history) {
@@ -55,7 +55,7 @@ t.test('a rejected command changes nothing, whatever its kind and however invali
       { numRuns: 60, seed },
     )
   for (const seed of seedsWith(16))
-    fc.assert(
+    await fc.assert(
       fc.property(anyWorld, fc.constantFrom(defaultLimits, tightLimits), (entries, limits) => {
         const world = new World()
         const state = newest(limits)

@@ -1,6 +1,6 @@
 // The sampler of the event loop is replaced by a histogram that the test fills, so that no test depends on real time.
 import perfHooks from 'node:perf_hooks'
-import { Registry } from 'prom-client'
+import { Registry } from '@prometheus-io/client'
 import t from 'tap'
 import { addProcessMetrics } from '../../src/telemetry/process-metrics.ts'
 

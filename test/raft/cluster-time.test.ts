@@ -112,7 +112,7 @@ t.test('S5 whatever the clock does, cluster time never runs backwards or faster 
     ms: fc.oneof(fc.double({ min: -50, max: 100, noNaN: true }), fc.nat(3000)),
     commit: fc.boolean(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(10_000), fc.array(event, { maxLength: 60 }), (start, events) => {
       const clock = startClock(asClusterTime(start), 0)
       let now = 0

@@ -80,7 +80,7 @@ t.test('thesis §10.2.1 B12 the leader counts its own disk like any other', asyn
 t.test(
   'B19 committed entries are applied once, in order and without gaps, first in pages from disk and then from memory',
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 12 }),
         fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 12, maxLength: 12 }),

@@ -101,7 +101,7 @@ t.test(
   'DESIGN 3 the durable prefix is exactly the part of the log that no pending write will change (model)',
   async (t) => {
     const round = fc.record({ at: fc.nat(), length: fc.integer({ min: 1, max: 4 }), done: fc.nat(3) })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(round, { maxLength: 25 }), (rounds) => {
         const core = startCore({ members: 3 })
         const queue: Persist[] = []

@@ -279,7 +279,7 @@ t.test("§5.4.1 a candidate gets a vote only if its log is at least as up to dat
 t.test(
   '§5.4.1 B42 the later last term is more up to date; only if the terms are equal does the longer log win',
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 4 }), { maxLength: 6 }),
         fc.nat(8),

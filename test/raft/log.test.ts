@@ -130,7 +130,7 @@ function play(log: Log, model: Model, { ...each }: Change): void {
 t.test(
   '§5.3 §7 append, replaceFrom, startAt and shrinkWindow do to the log what they do to a plain list of entries',
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(terms, fc.array(change, { maxLength: 30 }), (stored, changes) => {
         const entries = stored.map((term, position) => entry(position + 1, term, 5))
         const log = logOf(entries)
@@ -189,7 +189,7 @@ t.test(
   '§5.3 windowSlice returns the first entry asked for whatever its size, then as many as the byte limit allows',
   async (t) => {
     const sizes = fc.array(fc.nat(100), { minLength: 1, maxLength: 10 })
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, fc.nat(), fc.nat(), fc.nat(600), (bytes, from, to, bytesMax) => {
         const log = logOf([])
         const all = bytes.map((each, position) => entry(position + 1, 1, each))
@@ -210,7 +210,7 @@ t.test(
 t.test(
   '§5.3 lastIndexNotAbove finds the last entry up to an index whose term does not exceed a given term',
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(terms, fc.nat(14), fc.nat(7), fc.nat(14), (list, index, term, trimmed) => {
         const log = logOf(list.map((each, position) => entry(position + 1, each, 0)))
         startAt(log, asIndex(Math.min(trimmed, list.length)))
@@ -229,7 +229,7 @@ t.test(
 
 t.test('§5.3 B33 a leader finds where two logs agree in at most as many steps as they have terms there', async (t) => {
   const tail = fc.array(fc.integer({ min: 3, max: 40 }), { maxLength: 60 }).map((list) => list.sort((a, b) => a - b))
-  fc.assert(
+  await fc.assert(
     fc.property(terms, tail, tail, (common, ours, theirs) => {
       const prefix = common.filter((term) => term <= 2)
       // Odd terms on one side and even ones on the other: nothing agrees after the common prefix.

@@ -26,7 +26,7 @@ function proposeToLeader(world: World): void {
 t.test('L3 one stable leader emerges wherever every pair in some majority can talk both ways', async (t) => {
   const memberCount = fc.constantFrom(3, 5)
   const isCut = fc.array(fc.boolean(), { minLength: 20, maxLength: 20 })
-  fc.assert(
+  await fc.assert(
     fc.property(memberCount, isCut, fc.nat(), fc.nat(3000), (members, cuts, seed, before) => {
       const timeouts = createRandom(seed)
       const random = () => timeouts.next()

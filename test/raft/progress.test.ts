@@ -86,7 +86,7 @@ t.test('§5.3 a probe sends one append at a time; a pipeline sends as many as it
 })
 
 t.test('§5.3 an acknowledgement frees the appends that it covers, in part or as a whole', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 8 }),
       fc.nat(60),

@@ -17,7 +17,7 @@ t.test('§5.2 any two majorities share a member', async (t) => {
 t.test(
   '§5.3 B16 reachedByMajority returns the greatest value that more than half have reached, in any order',
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(fc.nat(12), fc.constant(-Infinity)), { minLength: 1, maxLength: 9 }), (values) => {
         const reached = values.filter((value) => values.filter((other) => other >= value).length * 2 > values.length)
         const expected = Math.max(...reached)

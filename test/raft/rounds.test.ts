@@ -18,7 +18,7 @@ t.test('thesis §6.4 rounds are numbered from 1, and each remembers when it bega
 t.test(
   'thesis §6.4 an old round is forgotten, as if it had never begun; recent ones are kept, in bounded space',
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 400 }), { minLength: 1, maxLength: 300 }), (pauses) => {
         const rounds = createRounds()
         const beginnings: number[] = []

@@ -258,7 +258,7 @@ t.test('step handles every input in every role without throwing (total)', async 
     fc.record({ kind: fc.constant('readIndexResponse' as const), term, id: fc.nat(3), index: fc.option(index) }),
   )
   const given = fc.array(fc.tuple(fc.constantFrom('n2', 'n3'), message, fc.nat(120)), { maxLength: 60 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...Object.values(roles)), given, (become, messages) => {
       const core = startCore({ term: 1, log: [1, 1] })
       become(core)

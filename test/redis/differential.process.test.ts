@@ -155,7 +155,7 @@ for (const protocol of [2, 3]) {
     const own = await holdfast.open()
     for (const client of [real, own]) await client.send('HELLO', protocol)
     let count = 0
-    const property = fc.asyncProperty(program, async (steps) => {
+    const property = fc.property(program, async (steps) => {
       const commands = steps.flat()
       const prefix = `${protocol}_${count++}_`
       const expected = await run(real, commands, prefix)

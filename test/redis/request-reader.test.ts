@@ -37,7 +37,7 @@ t.test('commands arrive intact, however their bytes are fragmented', async (t) =
     const input = sent.map((words) => frame(...words)).join('')
     return JSON.stringify(read(...fragments(input, at))) === JSON.stringify(sent)
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 1000 }))
+  await t.resolves(fc.assert(property, { numRuns: 1000 }))
 })
 
 t.test('damaged input gives commands or a protocol error, which do not depend on fragmentation', async (t) => {
@@ -46,7 +46,7 @@ t.test('damaged input gives commands or a protocol error, which do not depend on
     const input = valid.slice(0, at) + added + valid.slice(at + removed)
     return JSON.stringify(read(...fragments(input, cutAt))) === JSON.stringify(read(input))
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 3000 }))
+  await t.resolves(fc.assert(property, { numRuns: 3000 }))
 })
 
 t.test('inline commands are split at white space, and empty ones are skipped', async (t) => {

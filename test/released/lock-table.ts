@@ -165,7 +165,7 @@ export async function testSameLockTable(t: Test, release: Build, numRuns: number
         applyEntry(table, index, movedMs, numbered)
       }
     })
-    fc.assert(property, { numRuns })
+    await fc.assert(property, { numRuns })
     t.pass()
   })
 
@@ -185,7 +185,7 @@ export async function testSameLockTable(t: Test, release: Build, numRuns: number
         for (const [index, { movedMs, commands }] of arbitrary.entries()) applyEntry(fuzzed, index, movedMs, commands)
       },
     )
-    fc.assert(property, { numRuns: Math.ceil(numRuns / 4) })
+    await fc.assert(property, { numRuns: Math.ceil(numRuns / 4) })
     t.pass()
   })
 
@@ -199,7 +199,7 @@ export async function testSameLockTable(t: Test, release: Build, numRuns: number
       })
       checkState(table.state)
     })
-    fc.assert(property, { examples: [[fullPlan, 20]], numRuns: Math.ceil(numRuns / 40) })
+    await fc.assert(property, { examples: [[fullPlan, 20]], numRuns: Math.ceil(numRuns / 40) })
     t.pass()
   })
 }

@@ -168,7 +168,7 @@ t.test(
     }
     t.ok(loaded.has('level'))
     t.same(
-      ['fastify', 'ajv', 'prom-client'].filter((name) => loaded.has(name)),
+      ['fastify', 'ajv', '@prometheus-io/client'].filter((name) => loaded.has(name)),
       [],
     )
   },

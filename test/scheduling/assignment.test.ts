@@ -31,7 +31,7 @@ const countsOf = ({ maxes, holders }: World) => maxes.map((_, id) => holders.fil
 const check = (property: (world: World) => void) => fc.assert(fc.property(worlds, property), { numRuns: 1000 })
 
 t.test('every partition is assigned while there is capacity, and no member exceeds its maximum', async () => {
-  check(({ maxes, holders }) => {
+  await check(({ maxes, holders }) => {
     const counts = countsOf({ maxes, holders: assigneesIn({ maxes, holders }) })
     assert.equal(sum(counts), Math.min(holders.length, sum(maxes)))
     assert.ok(counts.every((count, id) => count <= Number(maxes[id])))
@@ -39,14 +39,14 @@ t.test('every partition is assigned while there is capacity, and no member excee
 })
 
 t.test('a member below its maximum has at most one partition fewer than any other', async () => {
-  check(({ maxes, holders }) => {
+  await check(({ maxes, holders }) => {
     const counts = countsOf({ maxes, holders: assigneesIn({ maxes, holders }) })
     assert.ok(counts.every((count, id) => count === maxes[id] || count >= Math.max(...counts) - 1))
   })
 })
 
 t.test('no balanced assignment takes fewer partitions from their holders', async () => {
-  check((world) => {
+  await check((world) => {
     const { maxes, holders } = world
     // Deal the partitions one by one to a member with the fewest, if possible to one that holds more than that.
     const held = countsOf(world)
@@ -63,7 +63,7 @@ t.test('no balanced assignment takes fewer partitions from their holders', async
 })
 
 t.test('the assignment stays the same while the members carry it out, in any order', async () => {
-  const progress = fc.infiniteStream(fc.constantFrom('waiting', 'released', 'acquired'))
+  const progress = fc.iterator(fc.constantFrom('waiting', 'released', 'acquired'), { minLength: Infinity })
   const property = fc.property(worlds, progress, (world, steps) => {
     const assignees = assigneesIn(world)
     const holders = world.holders.map((holder, index) => {
@@ -73,7 +73,7 @@ t.test('the assignment stays the same while the members carry it out, in any ord
     })
     assert.deepEqual(assigneesIn({ ...world, holders }), assignees)
   })
-  fc.assert(property, { numRuns: 2000 })
+  await fc.assert(property, { numRuns: 2000 })
 })
 
 t.test('a fourth worker takes three of twelve partitions, the newest of each other worker', async (t) => {

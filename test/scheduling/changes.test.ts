@@ -269,7 +269,7 @@ t.test(
     const property = fc.property(changes, (change) => {
       for (const kind of play(change)) seen.add(kind)
     })
-    fc.assert(property, { numRuns: runCount(1500) })
+    await fc.assert(property, { numRuns: runCount(1500) })
     t.same([...seen].sort(), ['moved', 'substituted'])
   },
 )

@@ -34,7 +34,7 @@ const withOtherText = fc
   .map(([text, at, cut, added]) => text.slice(0, at) + added + text.slice(at + cut))
 
 t.test('a cursor is decoded as it was encoded, and fits into a request', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(cursors, (cursor) => {
       const text = encodeCursor(cursor, subject)
       assert.deepEqual(decodeCursor(text, subject), cursor)
@@ -56,6 +56,6 @@ t.test('any text as the cursor gets a 400, or a decision whose cursor is valid',
     assert.ok([response.waitMs, response.askInMs].every((ms) => Number.isInteger(ms) && ms >= 0))
     assert.ok(response.missed.every((missed) => missed.runs.length <= 10))
   })
-  fc.assert(property, { numRuns: runCount(250) })
+  await fc.assert(property, { numRuns: runCount(250) })
   t.same([...seen].sort(), ['accepted', 'rejected'])
 })

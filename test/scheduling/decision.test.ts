@@ -195,7 +195,7 @@ function play(scenario: Scenario): void {
 }
 
 t.test('every due run is completed or reported, whatever the schedulers, their clocks and the work do', async (t) => {
-  t.doesNotThrow(() => fc.assert(fc.property(scenarios, play), { numRuns: 300 }))
+  await t.resolves(fc.assert(fc.property(scenarios, play), { numRuns: 300 }))
 })
 
 t.test('a report has the true range of missed runs, and names as many as it can', async (t) => {

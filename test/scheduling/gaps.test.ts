@@ -118,5 +118,5 @@ function compareWithFullReport(outage: Outage, namedMax: number): void {
 
 t.test('the limit only removes names from the middle of a report, which says so', async (t) => {
   const property = fc.property(outages, fc.constantFrom(2, 3, 10), compareWithFullReport)
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 2000 }))
+  await t.resolves(fc.assert(property, { numRuns: 2000 }))
 })

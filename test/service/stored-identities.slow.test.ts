@@ -32,7 +32,7 @@ const histories = fc.array(fc.tuple(fc.constantFrom(...actions), fc.nat(2)), { m
 
 t.test('the revision that a node has applied and used never decreases', async (t) => {
   let crashesAfterChange = 0
-  const property = fc.asyncProperty(histories, async (history) => {
+  const property = fc.property(histories, async (history) => {
     const teardowns: (() => unknown)[] = []
     const cluster = await startReplicated({ teardown: (end) => void teardowns.push(end), fail: t.fail })
     const { leader, follower, other, admin, time } = cluster

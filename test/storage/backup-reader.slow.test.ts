@@ -142,7 +142,7 @@ t.test('even with a correct checksum, damaged contents never cause an error othe
   const body = make().subarray(0, -backupHashBytes)
   const damage = fc.array(fc.record({ at: fc.nat(body.length - 1), to: fc.nat(255) }), { minLength: 1, maxLength: 3 })
   await fc.assert(
-    fc.asyncProperty(damage, fc.option(fc.nat(body.length)), async (bytes, cut) => {
+    fc.property(damage, fc.option(fc.nat(body.length)), async (bytes, cut) => {
       const wrong = Buffer.from(body)
       for (const { at, to } of bytes) wrong[at] = to
       try {

@@ -28,7 +28,7 @@ const number = fc.oneof(fc.maxSafeNat(), fc.nat(10), fc.integer({ min: 2 ** 32 -
 const chain = fc.uint8Array({ minLength: 16, maxLength: 16 }).map((bytes) => Buffer.from(bytes).toString('hex'))
 
 t.test('the keys of entries sort by index, and before the keys of the hard state and the meta record', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(number, number, (a, b) => {
       const order = Math.sign(entryKey(asIndex(a)).compare(entryKey(asIndex(b))))
       if (order !== Math.sign(a - b)) throw new Error(`order ${order}`)
@@ -42,7 +42,7 @@ t.test('the keys of entries sort by index, and before the keys of the hard state
 })
 
 t.test('B132 every encoded entry decodes to itself', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       number,
       number,
@@ -64,7 +64,7 @@ t.test('B132 every encoded entry decodes to itself', async (t) => {
 
 t.test('B132 every encoded hard state decodes to itself', async (t) => {
   const vote = fc.option(fc.stringMatching(/^[A-Za-z0-9._-]{1,32}$/).map(asNodeId))
-  fc.assert(
+  await fc.assert(
     fc.property(number, vote, number, chain, number, (term, votedFor, lastIndex, chain, batches) => {
       const crcs = { metaCrc: term % 2 ** 32, peersCrc: batches % 2 ** 32 }
       const state = { currentTerm: asTerm(term), votedFor, lastIndex: asIndex(lastIndex), chain, batches, ...crcs }
@@ -191,7 +191,7 @@ t.test(
       // Nonsense with a correct checksum, as only a bug could write it.
       for (let length = 5; length < 40; length++) refuses(decode, seal(Buffer.alloc(length, 0xff)))
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) =>
         kinds.forEach(({ decode }) => refuses(decode, Buffer.from(bytes))),
       ),

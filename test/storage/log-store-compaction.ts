@@ -268,7 +268,7 @@ export function testStartsAgainstModel(t: Test, newDisk: NewDisk): void {
         { minLength: 1, maxLength: 8 },
       )
       await fc.assert(
-        fc.asyncProperty(steps, async (steps) => {
+        fc.property(steps, async (steps) => {
           const open = newDisk(t)
           let store = await open()
           let model: Entry[] = []

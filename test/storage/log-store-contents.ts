@@ -227,7 +227,7 @@ export function testAgainstModel(t: Test, newDisk: NewDisk): void {
       { minLength: 1, maxLength: 8 },
     )
     await fc.assert(
-      fc.asyncProperty(batches, async (batches) => {
+      fc.property(batches, async (batches) => {
         const open = newDisk(t)
         let store = await open()
         let model: Entry[] = []

@@ -285,7 +285,7 @@ function testAgainstModel(t: Test, newDisk: NewStateDisk): void {
       fc.record({ kind: fc.constant('reopen' as const) }),
     )
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 8 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 8 }), async (steps) => {
         const open = newDisk(t)
         let store = await open()
         let model = new Map<string, string>()

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { fc, limitShrinking } from './fast-check.ts'
+import { checkProperty, fc, limitShrinking } from './fast-check.ts'
 
 t.test('a property draws the same values whatever ran before it', async (t) => {
-  t.same(fc.sample(fc.nat()), fc.sample(fc.nat()))
+  t.same(await fc.sample(fc.nat()), await fc.sample(fc.nat()))
 })
 
 for (const kind of ['synchronous', 'asynchronous']) {
@@ -13,8 +13,11 @@ for (const kind of ['synchronous', 'asynchronous']) {
     const property =
       kind === 'synchronous'
         ? fc.property(fc.nat(), predicate)
-        : fc.asyncProperty(fc.nat(), async (value) => predicate(value))
-    const { failed } = await fc.check(property, { examples: [[2 ** 30]], plugins: [limitShrinking(5, () => calls)] })
+        : fc.property(fc.nat(), async (value) => predicate(value))
+    const { failed } = await checkProperty(property, {
+      examples: [[2 ** 30]],
+      plugins: [limitShrinking(5, () => calls)],
+    })
     return { failed, calls }
   }
 

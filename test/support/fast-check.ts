@@ -1,6 +1,6 @@
 // fast-check, configured for repeatable results. Every property uses the seed in PROPERTY_SEED, or 1, so it draws the
 // same values whichever tests ran before it. A hunt (test/hunt) sets fresh seeds.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 export const propertySeed = Number(process.env['PROPERTY_SEED'] || 1)
 if (!Number.isInteger(propertySeed)) throw new Error('PROPERTY_SEED must be an integer')
@@ -28,13 +28,25 @@ export function limitShrinking(limitMs: number, now: () => number): fc.Plugin<un
       return result
     }
     return {
-      decorateRun: (run) => (value) => {
+      decorateRun: (run) => (value, context) => {
         if (now() >= deadline) return new fc.PreconditionFailure(true)
-        const result = run(value)
+        const result = run(value, context)
         return result instanceof Promise ? result.then(startOnFailure) : startOnFailure(result)
       },
     }
   }
+}
+
+/** Runs a property, and returns its result instead of throwing it. */
+export async function checkProperty<Values>(
+  property: fc.Property<Values>,
+  { plugins = [], ...parameters }: fc.Parameters<Values> = {},
+): Promise<fc.RunDetails<Values>> {
+  const { promise, resolve } = Promise.withResolvers<fc.RunDetails<Values>>()
+  const reporter: fc.Plugin<Values> = () => ({ onAllRunsComplete: resolve })
+  // The default plugin is the reporter that throws.
+  await fc.assert(property, { ...parameters, plugins: [...plugins, reporter], noDefaultPlugins: true })
+  return promise
 }
 
 export { fc }

@@ -99,7 +99,7 @@ t.test('a crash loses no confirmed write', async (t) => {
     if (lastIndex !== confirmed && lastIndex !== written)
       throw new Error(`${lastIndex}, not ${confirmed} or ${written}`)
   })
-  fc.assert(confirmedThenCrashed)
+  await fc.assert(confirmedThenCrashed)
   t.pass()
 })
 

@@ -196,7 +196,7 @@ function connectToThread(
   })
   // A listener for messages keeps the process alive again.
   worker.unref()
-  worker.on('error', (error) =>
+  worker.on('error', (error: Error) =>
     hasStarted ? replace(`ended (${error.message})`) : broke(() => events.failedToStart(error)),
   )
   worker.on('exit', (code) => replace(`ended (exit code ${code})`))

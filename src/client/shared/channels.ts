@@ -70,10 +70,10 @@ export interface RequestMessage {
 }
 
 export const channels = {
-  acquire: tracingChannel<unknown, AcquireMessage>('holdfast:acquire'),
-  work: tracingChannel<unknown, WorkMessage>('holdfast:work'),
-  job: tracingChannel<unknown, JobMessage>('holdfast:job'),
-  partition: tracingChannel<unknown, PartitionMessage>('holdfast:partition'),
+  acquire: tracingChannel<object, AcquireMessage>('holdfast:acquire'),
+  work: tracingChannel<object, WorkMessage>('holdfast:work'),
+  job: tracingChannel<object, JobMessage>('holdfast:job'),
+  partition: tracingChannel<object, PartitionMessage>('holdfast:partition'),
   grant: channel('holdfast:grant'),
   release: channel('holdfast:release'),
   loss: channel('holdfast:loss'),
@@ -82,7 +82,7 @@ export const channels = {
 
 /** Runs an operation, and publishes its start and end. `describe` is called only if there is a subscriber. */
 export function trace<Message extends TraceMessage, Result>(
-  tracing: TracingChannel<unknown, Message>,
+  tracing: TracingChannel<object, Message>,
   describe: () => Omit<Message, keyof TraceMessage>,
   operation: () => Promise<Result>,
 ): Promise<Result> {

@@ -4,7 +4,6 @@
 // The module is instantiated here rather than by the package's loader, which gives it a file system and system calls,
 // and converts strings to UTF-8. Here it can call only the functions passed to `addFunction`.
 import { readFileSync } from 'node:fs'
-import { setFlagsFromString } from 'node:v8'
 import { packageFile } from '../../base/package-files.ts'
 
 /** An address in the module's memory, or an index into its function table. */
@@ -62,8 +61,8 @@ interface Exports extends LuaApi {
   }
   readonly __wasm_call_ctors: () => void
   emscripten_stack_get_end(): Pointer
-  stackSave(): Pointer
-  stackRestore(top: Pointer): void
+  emscripten_stack_get_current(): Pointer
+  _emscripten_stack_restore(top: Pointer): void
   setThrew(threw: number, value: number): void
 }
 
@@ -74,8 +73,6 @@ declare const WebAssembly: {
 }
 
 export function loadLua(): Lua {
-  // With this optimization, Node.js 20 crashes with a segmentation fault after some thousands of scripts.
-  if (process.versions.node.startsWith('20.')) setFlagsFromString('--no-turbo-inline-js-wasm-calls')
   const module = new WebAssembly.Module(readFileSync(packageFile('build/bundled/lua/liblua5.1.wasm')))
   const unavailable = (name: string) => (): never => {
     throw new Error(`Lua called ${name}, which the sandbox does not provide`)
@@ -85,19 +82,18 @@ export function loadLua(): Lua {
     ...Object.fromEntries(WebAssembly.Module.imports(module).map(({ name }) => [name, unavailable(name)])),
     // An error code, so that the C library starts without environment variables.
     environ_sizes_get: () => 1,
-    emscripten_memcpy_js: (to: Pointer, from: Pointer, bytes: number) => void memory.copyWithin(to, from, from + bytes),
     // Lua raises errors with longjmp, which Emscripten implements with these two imports. Any other exception passes
     // through, so `pcall` cannot catch an exception from JavaScript.
     _emscripten_throw_longjmp: () => {
       throw longjmp
     },
     invoke_vii: (index: Pointer, first: number, second: number) => {
-      const top = api.stackSave()
+      const top = api.emscripten_stack_get_current()
       try {
         table.get(index)(first, second)
       } catch (error) {
         if (error !== longjmp) throw error
-        api.stackRestore(top)
+        api._emscripten_stack_restore(top)
         api.setThrew(1, 0)
       }
     },
@@ -117,13 +113,13 @@ export function loadLua(): Lua {
 /** The memory holds the variables, then the stack, then the heap. Each protected call takes a block from the heap. */
 function saveRuntime(api: Exports, memory: Buffer): () => void {
   const heapEnd = api.malloc(1)
-  const top = api.stackSave()
+  const top = api.emscripten_stack_get_current()
   const variables = Buffer.from(memory.subarray(0, api.emscripten_stack_get_end()))
   const nextBlockHeader = Buffer.from(memory.subarray(heapEnd, heapEnd + 64))
   return () => {
     memory.set(variables, 0)
     memory.set(nextBlockHeader, heapEnd)
-    api.stackRestore(top)
+    api._emscripten_stack_restore(top)
   }
 }
 

@@ -44,7 +44,7 @@ const scenarios = fc.record({
 })
 
 t.test('locks, lead, schedules and partitions lose nothing beside a busy neighbor', async (t) => {
-  const property = fc.asyncProperty(scenarios, async ({ latencyMs, roundTrips, neighbor, tasks }) => {
+  const property = fc.property(scenarios, async ({ latencyMs, roundTrips, neighbor, tasks }) => {
     await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
     const ttlMs = Math.max(1000, roundTrips * latencyMs)
     const problems: unknown[] = []

@@ -285,7 +285,7 @@ t.test('a partition never runs twice, and the group returns to balance with the 
     initial: fc.array(settings, { minLength: 1, maxLength: 4 }),
     rounds: fc.array(fc.tuple(fc.array(faults, { maxLength: 6 }), changes), { minLength: 1, maxLength: 3 }),
   })
-  const property = fc.asyncProperty(scenarios, async ({ initial, rounds, ...group }) => {
+  const property = fc.property(scenarios, async ({ initial, rounds, ...group }) => {
     await using cluster = await TestCluster.start({ time: 'virtual' })
     const world = new World(cluster, { blockEvents, ...group })
     for (const each of initial) world.join(each)
@@ -343,7 +343,7 @@ t.test("every partition runs while a healthy worker has room, and a bad host cos
     host: badHosts,
     afterward: fc.constantFrom(...(['stop', 'new list'] as const)),
   })
-  const property = fc.asyncProperty(scenarios, async ({ count, workerCount, host, afterward }) => {
+  const property = fc.property(scenarios, async ({ count, workerCount, host, afterward }) => {
     const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
     const world = new World(cluster, { count, ttlMs: 10_000, blockEvents })
     await using _ = {

@@ -218,5 +218,5 @@ async function play({ skews, workMs, faults }: Scenario): Promise<void> {
 
 t.test('every due run is completed or reported, and no attempt is wasted', async (t) => {
   t.setTimeout(300_000)
-  await t.resolves(fc.assert(fc.asyncProperty(scenarios, play), { numRuns: runCount(12), endOnFailure: true }))
+  await t.resolves(fc.assert(fc.property(scenarios, play), { numRuns: runCount(12), endOnFailure: true }))
 })

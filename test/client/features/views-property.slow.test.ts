@@ -245,7 +245,7 @@ t.test('in a quiet cluster, all views agree with each other and with the work th
   // The testing kit offers no quarantine, so the test takes the members from it.
   const bootstraps = t.capture(Members, 'bootstrap', Members.bootstrap.bind(Members))
   const reached = new Set<string | undefined>()
-  const property = fc.asyncProperty(scenarios, async ({ quarantined, first, later }) => {
+  const property = fc.property(scenarios, async ({ quarantined, first, later }) => {
     await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
     const world = new World(cluster, await Object(bootstraps()[0]).returned)
     if (quarantined !== null) await world.startQuarantine(quarantined)

@@ -99,7 +99,7 @@ t.test('an interval gives the next of its multiples since the Unix epoch, whenev
     assert.ok(from < time && time <= from + intervalMs)
     assert.equal(next(time), time + intervalMs)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 t.test('any text after @every is either an interval or an invalid option', async () => {
@@ -113,7 +113,7 @@ t.test('any text after @every is either an interval or an invalid option', async
     }
     assert.ok(time >= 2000 && new Date(time).getUTCMilliseconds() === 0)
   })
-  fc.assert(property, { numRuns: 1000 })
+  await fc.assert(property, { numRuns: 1000 })
 })
 
 t.test('days that never match are recognized in one cycle of calendars, and the rarest days still match', async (t) => {
@@ -160,5 +160,5 @@ t.test('no time of an accepted expression differs from its time in earlier relea
     const earlier = new Cron(cron, { timezone: timeZone, fixedTimeRule: 'no-wildcard' })
     assert.equal(earlier.nextRun(new Date(time - 1))?.getTime(), time)
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })

@@ -96,7 +96,7 @@ t.test('a release does not make the thread collect other locks early', async (t)
 
 t.test('the thread ends up with exactly the held leases, even if they share a slot', async (t) => {
   const steps = fc.array(fc.tuple(fc.constantFrom('hold', 'forget', 'receive'), fc.nat(5)), { size: 'medium' })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (steps) => {
       const port = openPort()
       const held = new Set<number>()

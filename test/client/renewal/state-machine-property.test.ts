@@ -121,7 +121,7 @@ t.test('a deadline never moves back, and only a response to a renewal of its lea
       }
     }
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
 t.test('a lease that was forgotten or given up is not renewed, and a loss is reported once', async () => {
@@ -141,7 +141,7 @@ t.test('a lease that was forgotten or given up is not renewed, and a loss is rep
       if (lease.stage === 'held' && leftMs(lease.valid, play.scene.instant) <= 50) throw new Error('held too long')
     }
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
 t.test('without failures, one call per third of a TTL renews a lock or all sessions, and none is lost', async () => {
@@ -167,7 +167,7 @@ t.test('without failures, one call per third of a TTL renews a lock or all sessi
     if (calls > bound) throw new Error(`${calls} calls, not ${bound}`)
     if (scene.lost.length > 0) throw new Error('lost')
   })
-  fc.assert(property, { numRuns: 60 })
+  await fc.assert(property, { numRuns: 60 })
 })
 
 function sessionCalls(leases: readonly { readonly isSession: boolean }[]): number {

@@ -104,20 +104,23 @@ function scenarios(uptimeStepMs: number, delay: fc.Arbitrary<Delay>, startup = d
   })
 }
 
-function holdsFor(arbitrary: fc.Arbitrary<Scenario>, isRight: (errors: ReturnType<typeof errorsOf>) => boolean): void {
-  fc.assert(
+async function holdsFor(
+  arbitrary: fc.Arbitrary<Scenario>,
+  isRight: (errors: ReturnType<typeof errorsOf>) => boolean,
+): Promise<void> {
+  await fc.assert(
     fc.property(arbitrary, (scenario) => isRight(errorsOf(scenario))),
     { numRuns: 2000 },
   )
 }
 
 t.test('no slow start, suspension or step of the wall clock makes an instant later', async (t) => {
-  t.doesNotThrow(() => holdsFor(scenarios(10, anyDelay), ({ grantMs, renewalMs }) => grantMs >= 0 && renewalMs >= 0))
+  await t.resolves(holdsFor(scenarios(10, anyDelay), ({ grantMs, renewalMs }) => grantMs >= 0 && renewalMs >= 0))
 })
 
 t.test('a slow start or a step of the wall clock costs at most two steps of the time since boot', async (t) => {
   for (const stepMs of [10, 1000])
-    t.doesNotThrow(() =>
+    await t.resolves(
       holdsFor(scenarios(stepMs, awakeDelay), ({ grantMs, renewalMs }) => Math.max(grantMs, renewalMs) <= 2 * stepMs),
     )
 })
@@ -145,14 +148,17 @@ t.test('if the time since boot has whole seconds', async (t) => {
     beforeRead: instantly,
   }
   t.same(errorsOf(ordinary), { grantMs: 1, renewalMs: 40 }, 'an ordinary start costs only its own duration')
-  t.doesNotThrow(() => holdsFor(scenarios(1000, anyDelay), ({ renewalMs }) => renewalMs >= 0), 'no renewal is later')
+  await t.resolves(
+    holdsFor(scenarios(1000, anyDelay), ({ renewalMs }) => renewalMs >= 0),
+    'no renewal is later',
+  )
 
   // A smaller step back cannot be told from a faster start. docs/reference/runtimes.md states this limit.
   const noticeable = anyDelay.filter(
     ({ ms, suspendedMs = 0, wallStepMs = 0 }) => wallStepMs >= 0 || -wallStepMs > Math.min(2000, ms + suspendedMs),
   )
-  t.doesNotThrow(
-    () => holdsFor(scenarios(1000, anyDelay, noticeable), ({ grantMs }) => grantMs >= 0),
+  await t.resolves(
+    holdsFor(scenarios(1000, anyDelay, noticeable), ({ grantMs }) => grantMs >= 0),
     'no grant is later',
   )
 })

@@ -84,7 +84,7 @@ t.test(
       '%',
       '?',
     ]
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...parts), { maxLength: 8 }), (chosen) => {
         const list = `https://a:1,${chosen.join('')}`
         try {

@@ -32,7 +32,7 @@ t.test('wherever a stream is cut, the cursor is that of its last whole event, an
       owners,
     )
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 200 }))
+  await t.resolves(fc.assert(property, { numRuns: 200 }))
 })
 
 t.test('corrupt input never makes the parser throw', async (t) => {
@@ -44,7 +44,7 @@ t.test('corrupt input never makes the parser throw', async (t) => {
   const property = fc.property(fc.nat(bytes.length), junk, (place, inserted) => {
     new EventParser(null).take(Buffer.concat([bytes.subarray(0, place), inserted, bytes.subarray(place)]))
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 1000 }))
+  await t.resolves(fc.assert(property, { numRuns: 1000 }))
 })
 
 t.test('an unknown event type is skipped, but a malformed or oversized event breaks the stream', async (t) => {

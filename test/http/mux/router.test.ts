@@ -18,7 +18,7 @@ const query = fc.oneof(
 
 t.test('a call has the same operation, parameters and query as over HTTP', async (t) => {
   const multiplexed = routes.filter(({ operation }) => !('run' in operation) && !('isLong' in operation))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...multiplexed), name, name, query, (route, first, second, query) => {
       const names = [first, second]
       const url = route.path.replaceAll(/:\w+/g, () => names.shift() ?? '') + query

@@ -6,14 +6,14 @@ import { checkAimedHistory, checkAimedViews } from './property.ts'
 
 const batchSize = 25
 
-function checkBatch(batch: number, check: (seed: number) => void): void {
+async function checkBatch(batch: number, check: (seed: number) => void): Promise<void> {
   const anySeed = fc.noShrink(fc.noBias(fc.nat()))
-  fc.assert(fc.property(anySeed, check), { numRuns: batchSize, seed: 1000 * propertySeed + batch })
+  await fc.assert(fc.property(anySeed, check), { numRuns: batchSize, seed: 1000 * propertySeed + batch })
 }
 
 for (let batch = 1; batch <= runCount(50); batch++) {
   t.test(`the views agree with their references in the aimed histories of batch ${batch}`, async (t) => {
-    checkBatch(batch, checkAimedViews)
+    await checkBatch(batch, checkAimedViews)
     t.pass()
   })
 }
@@ -22,7 +22,7 @@ for (let batch = 1; batch <= runCount(20); batch++) {
   t.test(
     `S7 the invariants hold and checkpoints change no effect in the aimed histories of batch ${batch}`,
     async (t) => {
-      checkBatch(batch, checkAimedHistory)
+      await checkBatch(batch, checkAimedHistory)
       t.pass()
     },
   )

@@ -93,7 +93,7 @@ for (const [name, limits] of [
     async (t) => {
       const told = new Set<string>()
       for (const seed of seedsWith(1))
-        fc.assert(
+        await fc.assert(
           fc.property(anyHistory, fc.nat(150), (entries, raisedAt) => {
             for (const change of live(entries, limits, raisedAt)) told.add(change)
           }),

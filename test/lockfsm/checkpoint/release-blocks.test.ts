@@ -126,7 +126,7 @@ t.test('S7 members have the same blocks, whichever checkpoints they made and loa
     reads: [place === 1 ? 3 : 0, 2],
     restart: place,
   }))
-  fc.assert(fc.property(fc.array(anyStep, { maxLength: 12, size: 'max' }), play), {
+  await fc.assert(fc.property(fc.array(anyStep, { maxLength: 12, size: 'max' }), play), {
     numRuns: runCount(16),
     examples: [[filled]],
   })

@@ -21,7 +21,7 @@ t.test('names are compared by their UTF-8 bytes', async (t) => {
     '\u{10ffff}',
   ]
   const names = fc.array(fc.constantFrom(...units), { maxLength: 5 }).map((list) => list.join(''))
-  fc.assert(
+  await fc.assert(
     fc.property(names, names, (a, b) => {
       if (isBefore(a, b) !== isBeforeInBytes(a, b)) throw new Error(`${JSON.stringify([a, b])} are not in byte order`)
     }),

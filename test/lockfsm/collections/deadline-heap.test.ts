@@ -19,7 +19,7 @@ function drain(heap: DeadlineHeap<HeapItem>): number[] {
 
 t.test('items come out by time, then by sequence, whatever was moved or removed before', async (t) => {
   const step = fc.record({ index: fc.nat(19), time: fc.option(fc.nat(9), { nil: null }) })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const heap = createDeadlineHeap<HeapItem>()
       const all = items(20)

@@ -6,7 +6,7 @@ import { Fifo } from '../../../src/lockfsm/collections/fifo.ts'
 t.test('behaves like an array under random pushes and removals', async (t) => {
   const step = fc.tuple(fc.constantFrom('push', 'push', 'push', 'shift', 'remove', 'sort'), fc.nat(50))
   const isEven = ({ number }: { number: number }): boolean => number % 2 === 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
       const fifo = new Fifo<{ number: number }>()
       const array = new Array<{ number: number }>()

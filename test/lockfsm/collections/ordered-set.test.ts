@@ -14,7 +14,7 @@ const listed = (sorted: LazySortedSet<number>, from = -Infinity): number[] => [
 ]
 
 t.test('an index lists exactly what was inserted and not removed, in order, from any starting point', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(), fc.integer({ min: 10, max: 3_000 }), (seed, range) => {
       const sorted = numbers()
       const expected = new Set<number>()

@@ -4,7 +4,7 @@ import { ShardedMap } from '../../../src/lockfsm/collections/sharded-map.ts'
 
 t.test('behaves like a Map under random sets and deletes', async (t) => {
   const key = fc.oneof(fc.constantFrom('', 'a', 'b', '__proto__'), fc.string({ maxLength: 3 }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.record({ key, value: fc.option(fc.nat()) }), { maxLength: 300, size: 'max' }), (steps) => {
       const sharded = new ShardedMap<string, number>()
       const plain = new Map<string, number>()

@@ -12,7 +12,7 @@ import {
 t.test('the filter never skips a bucket that has the id, and a cleared bucket is skipped', async (t) => {
   const filter = createFilter()
   const ids = fc.uniqueArray(fc.tuple(fc.string(), fc.nat(5)), { minLength: 1, maxLength: 300, selector: ([id]) => id })
-  fc.assert(
+  await fc.assert(
     fc.property(ids, fc.integer({ min: 0, max: 1_000 }), (noted, oldest) => {
       for (const [id, bucket] of noted) addToFilter(filter, asRequestId(id), oldest + bucket)
       for (const [id, bucket] of noted) {

@@ -109,7 +109,7 @@ t.test(
 
 t.test('lookups find the same with the filter and without it, whatever is added and removed', async (t) => {
   // Enough requests to enable the filter. The ids come from a small set, so that many lookups succeed.
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(), (seed) => {
       const tombstones = createTombstones()
       const plain = new Map<string, number>()

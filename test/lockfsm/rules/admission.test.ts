@@ -194,7 +194,7 @@ t.test('when a disk is replaced, the attempts of the old one leave the waiting r
 })
 
 t.test('H24 epochs only grow, over any sequence of starts and replacements', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(fc.constant('replaced' as const), fc.nat(5)), { maxLength: 30 }), (events) => {
       const table = new Table()
       let starts = 0

@@ -6,7 +6,7 @@ import type { Command } from '../../../src/lockfsm/state/command.ts'
 import { fc } from '../../support/fast-check.ts'
 import { anyCommand } from '../commands.ts'
 
-const commands = fc.sample(anyCommand, { numRuns: 2000, seed: 1 })
+const commands = await fc.sample(anyCommand, { numRuns: 2000, seed: 1 })
 
 function kindsOf(isSelected: (command: Command) => boolean): readonly string[] {
   return [...new Set(commands.filter(isSelected).map(({ kind }) => kind))].sort()

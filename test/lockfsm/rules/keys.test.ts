@@ -98,7 +98,7 @@ t.test('S2 an update keeps the token of a key, and a key that is created again g
 t.test('S5 the lease of a key is the shortest one that is valid for its whole TTL', async (t) => {
   const validFor = (leaseMs: number) => validForMs({ deadline: asClusterTime(leaseMs), carriedAt: asClusterTime(0) })
   const anyTtl = fc.oneof(fc.integer({ min: 1, max: 2000 }), fc.integer({ min: 1, max: keyTtlMaxMs }))
-  fc.assert(
+  await fc.assert(
     fc.property(anyTtl, (ttlMs) => validFor(leaseForMs(ttlMs)) === ttlMs && validFor(leaseForMs(ttlMs) - 1) < ttlMs),
   )
   const table = new KeyTable()

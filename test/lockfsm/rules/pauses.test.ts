@@ -227,7 +227,7 @@ t.test('the number of pauses is bounded, and one identity leaves room for others
 
 t.test('the index finds the last of its scopes that covers a lock', async (t) => {
   const name = fc.string({ unit: fc.constantFrom('a', 'b', '/', '\0', '\uffff', '\u{10000}'), maxLength: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.record({ name, isPrefix: fc.boolean() })), name, (scopes, lock) => {
       return findScope(indexScopes(scopes), lock) === (scopes.findLast((scope) => isInScope(scope, lock)) ?? null)
     }),

@@ -48,7 +48,7 @@ t.test('an identity may use nine tenths of what the others leave free', async (t
   t.equal(quotaOf({ own: 0, total: 999, max: 1000 }), 1)
   t.equal(quotaOf({ own: 5, total: 1200, max: 1000 }), 0)
   const used = fc.integer({ min: 0, max: 400 })
-  fc.assert(
+  await fc.assert(
     fc.property(used, fc.integer({ min: 1, max: 500 }), used, (small, more, rest) => {
       const large = small + more
       const max = 1000

@@ -14,7 +14,7 @@ t.test('H3 even with a fast store clock and a slow client clock, no grant ends b
   t.equal(valid(86_400_000, 0), 86_183_999, 'a day, less 216 s and a millisecond')
   t.equal(valid(30_000, 0), 29_924)
   const time = fc.nat(86_400_000)
-  fc.assert(
+  await fc.assert(
     fc.property(time, time, (a, b) => {
       const [carriedAt, deadline] = a < b ? [a, b] : [b, a]
       // Timestamps are rounded down. Cluster time may run 1/1000 fast, and the client's clock 1/1000 slow.

@@ -29,5 +29,5 @@ t.test('state events read one per entry, combined with the live events, give the
       }
     }
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: runCount(100) }))
+  await t.resolves(fc.assert(property, { numRuns: runCount(100) }))
 })

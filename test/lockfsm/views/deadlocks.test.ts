@@ -259,5 +259,5 @@ t.test('every reported cycle exists, and none remains among the other owners', a
     for (const _ of all) rest = rest.filter(([, to], __, left) => left.some(([from]) => from === to))
     assert.deepEqual(rest, [])
   })
-  fc.assert(property, { numRuns: 200 })
+  await fc.assert(property, { numRuns: 200 })
 })

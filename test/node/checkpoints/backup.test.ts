@@ -62,7 +62,7 @@ t.test(
       pullEvery: fc.integer({ min: 1, max: 10 }),
     })
     await fc.assert(
-      fc.asyncProperty(plan, async ({ entries, beginAt, checkpointEvery, trimEvery, pullEvery }) => {
+      fc.property(plan, async ({ entries, beginAt, checkpointEvery, trimEvery, pullEvery }) => {
         const node = new RecordedNode(someBootstrapRecord)
         const world = new World()
         let backup = beginAt === 0 ? node.begin() : null

@@ -159,7 +159,7 @@ t.test('under constant load the log stays bounded, and never loses entries that 
     maxLength: 200,
     size: 'max',
   })
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.nat(3000), (checkpoints, tailBytes) => {
       const harness = new Harness({ tailBytes })
       let held: number | null = null

@@ -119,7 +119,7 @@ t.test('entries are limited in commands and bytes, and no command is lost, repea
   const sizes = fc.array(fc.oneof({ weight: 50, arbitrary: fc.constant(0) }, fc.integer({ min: 1, max: 4096 })), {
     maxLength: 3000,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, (lengths) => {
       const { intake } = harness()
       const commands = lengths.map((length, position) =>

@@ -220,7 +220,7 @@ const writesArbitrary = fc
   })
 
 t.test('H29 a merged write does the same as its parts one after the other', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(writesArbitrary, ({ before, writes }) => {
       const start: LogModel = { terms: Array.from({ length: before }, () => 1), hardState: null }
       let oneByOne = start

@@ -168,8 +168,10 @@ t.test('many listeners share their pages, and use a tenth of the time regardless
 t.test(
   'B115 a listener keeps an exact state despite stalls and failovers between nodes that evict events and install snapshots',
   async (t) => {
-    const moves = fc.infiniteStream(fc.constantFrom('stall', 'read', 'read', 'move', 'move', 'none', 'none'))
-    fc.assert(
+    const moves = fc.iterator(fc.constantFrom('stall', 'read', 'read', 'move', 'move', 'none', 'none'), {
+      minLength: Infinity,
+    })
+    await fc.assert(
       fc.property(anyWorld, moves, fc.constantFrom('', 'a'), (entries, moves, prefix) => {
         const world = new World()
         const steady = new FeedHarness()

@@ -52,7 +52,7 @@ t.test('every item becomes due once, never early and at most 50 ms late, whateve
     addInMs: fc.option(fc.nat(500), { nil: null }),
     cancels: fc.boolean(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const deadlines = new Deadlines<number>()
       const waiting = new Map<number, { at: number; deadline: Deadline<number> }>()

@@ -31,7 +31,7 @@ const someFrame = fc.oneof(
 )
 
 t.test('frames are read as they were written, wherever the stream is cut into chunks', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(someFrame, { maxLength: 6 }),
       fc.array(fc.nat(2 ** 21), { maxLength: 30 }),

@@ -155,7 +155,7 @@ t.test('a received frame is not overwritten by later ones', async (t) => {
 t.test('the frames of one turn are sent in one write, at once by a flush', async (t) => {
   const server = createServer()
   const chunks: Buffer[] = []
-  server.on('connection', (socket) => socket.on('data', (chunk) => chunks.push(chunk)))
+  server.on('connection', (socket) => socket.on('data', (chunk: Buffer) => chunks.push(chunk)))
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
   t.teardown(() => server.close())

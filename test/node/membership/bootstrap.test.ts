@@ -316,7 +316,7 @@ t.test('H32 at most one cluster is bootstrapped, with messages in any order and 
     { weight: 1, arbitrary: fc.record({ kind: fc.constant('wipe' as const), to: fc.nat(2), from: fc.constant(0) }) },
   )
   let bootstrapCount = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
       const disks = members.map(() => ({ ...empty }))
       const bootstraps = members.map((self, position) => bootstrapOf(self, disks[position]))

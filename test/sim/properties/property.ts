@@ -2,7 +2,7 @@
 // pauses, the properties of checker.ts and the simulator's internal checks hold. This file runs it and prints the result.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Test } from 'tap'
-import { fc, shrinking } from '../../support/fast-check.ts'
+import { checkProperty, fc, shrinking } from '../../support/fast-check.ts'
 import { shortenWarmUp } from '../engine/compiler.ts'
 import { propertyNames } from './checker.ts'
 import type { PropertyName } from './checker.ts'
@@ -76,8 +76,8 @@ class Search {
 
   async run(): Promise<void> {
     const { seed, runs, only, skipsShrinking = false } = this.#options
-    const property = fc.asyncProperty(schedules, (schedule) => this.#check(schedule))
-    const details = await fc.check(property, {
+    const property = fc.property(schedules, (schedule) => this.#check(schedule))
+    const details = await checkProperty(property, {
       seed,
       numRuns: only === undefined ? Math.min(runs, Number.MAX_SAFE_INTEGER) : 1,
       endOnFailure: skipsShrinking,

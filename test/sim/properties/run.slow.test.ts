@@ -65,7 +65,7 @@ t.test('a holder that is confined to the minority loses its locks to a client of
 })
 
 t.test('the internal checks only observe, so a schedule has the same history without them', async (t) => {
-  for (const schedule of fc.sample(schedules, 2)) {
+  for (const schedule of await fc.sample(schedules, { numRuns: 2 })) {
     const checked = runSchedule(schedule)
     const unchecked = runSchedule(schedule, { ...allCriteria, isClientsOnly: true })
     t.equal(unchecked.cluster.recorder.script.world.trace.hash, checked.cluster.recorder.script.world.trace.hash)
@@ -95,7 +95,7 @@ t.test('an assertion in a node ends the run, but without the internal checks it 
 t.test('the printed script repeats a run, entry for entry', async (t) => {
   const imports = { Script, asLockName, asRequestId, asSessionId, asToken }
   const logOf = ({ entries }: Script) => entries.map(({ term, time, payload }) => `${term} ${time} ${payload.length}`)
-  for (const schedule of fc.sample(schedules, 5)) {
+  for (const schedule of await fc.sample(schedules, { numRuns: 5 })) {
     const { recorder } = runSchedule(schedule).cluster
     const replay = runInThisContext(`({ ${Object.keys(imports).join()} }) => { ${recorder.source}\n return script }`)
     t.same(logOf(replay(imports)), logOf(recorder.script))

@@ -31,11 +31,11 @@ export class ShrinkingSchedules extends fc.Arbitrary<Schedule> {
   }
 
   /** The context is the rank of the last candidate that failed. Lower ranks have been tried, so they come last. */
-  override shrink(schedule: Schedule, context: unknown): fc.Stream<fc.Value<Schedule>> {
+  override shrink(schedule: Schedule, context: unknown): IteratorObject<fc.Value<Schedule>> {
     const candidates = candidatesFor(schedule)
     const isNext = ({ rank }: Candidate) => rank >= Number(context)
     const inOrder = [...candidates.filter(isNext), ...candidates.filter((candidate) => !isNext(candidate))]
-    return fc.Stream.of(...inOrder.map((candidate) => new fc.Value(candidate.schedule, candidate.rank)))
+    return inOrder.values().map((candidate) => new fc.Value(candidate.schedule, candidate.rank))
   }
 }
 

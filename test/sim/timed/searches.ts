@@ -21,7 +21,7 @@ export const searches = {
   },
   async table({ shrinks }) {
     const { runTableSeed } = await import('../../lockfsm/search.ts')
-    return async (seed) => runTableSeed(seed, { shrinks })
+    return (seed) => runTableSeed(seed, { shrinks })
   },
   async dense() {
     const { runToFailure } = await import('../runner/run.ts')

@@ -139,6 +139,6 @@ async function untilSettled(group: Group, workers: readonly Worker[], count: num
 }
 
 t.test('no partition has two workers, the group converges, and each run is done or reported', async (t) => {
-  await fc.assert(fc.asyncProperty(histories, play), { numRuns: runCount(10) })
+  await fc.assert(fc.property(histories, play), { numRuns: runCount(10) })
   t.pass()
 })

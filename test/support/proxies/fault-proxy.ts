@@ -145,7 +145,7 @@ class Direction {
     this.#from = from
     this.#to = to
     this.#mode = mode
-    from.on('data', (bytes) => this.#take(bytes))
+    from.on('data', (bytes: Buffer) => this.#take(bytes))
     // Treat a reset like an end of stream: the other side sees it after the buffered data.
     const end = (): void => {
       this.#hasEnded = true
