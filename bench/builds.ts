@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { checkFlag } from '../test/support/commands/flags.ts'
-import { root } from '../test/support/compiled.ts'
+import { root } from '../test/support/checkout.ts'
 
 export interface Build {
   /** The name under which its results are reported. */

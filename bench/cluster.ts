@@ -11,6 +11,7 @@ import { compiledFile, thisBuild } from './builds.ts'
 import type { Build } from './builds.ts'
 import { Connection } from './connection.ts'
 import type { Address } from './connection.ts'
+import { withoutTypes } from './without-types.ts'
 
 export interface Node {
   readonly id: string
@@ -61,7 +62,7 @@ interface DataDirectory {
 
 type NodeArguments = (id: string, build?: Build) => string[]
 
-const probe = new URL('pause-probe.js', import.meta.url).href
+const probe = join(import.meta.dirname, 'pause-probe.ts')
 const startTimeoutMs = 120_000
 
 export class BenchCluster {
@@ -92,7 +93,7 @@ export class BenchCluster {
     const redisPort = (id: string) => ports[2 * size + ids.indexOf(id)]
     const sentinelPort = (id: string) => ports[3 * size + ids.indexOf(id)]
     const arguments_: NodeArguments = (id, ofBuild = build) => [
-      ...(isProbed ? ['--expose-gc', '--import', probe] : []),
+      ...(isProbed ? ['--expose-gc', '--import', withoutTypes(probe)] : []),
       ...(setup.preload === undefined ? [] : ['--import', setup.preload]),
       compiledFile(ofBuild, 'main.js'),
       ...['--id', id, '--members', members, '--http', `127.0.0.1:${httpPort(id)}`],

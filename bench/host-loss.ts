@@ -26,7 +26,7 @@ export async function measureHostLoss({ trials, isWanted }: Settings, collector:
   process.once('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }))
   await collector.sample(failure, trials * trialSeconds, async () => {
     const attempt = mkdtempSync(join(directory, 'attempt-'))
-    const program = [fileURLToPath(new URL('host-loss-trials.js', import.meta.url)), attempt, String(trials)]
+    const program = [fileURLToPath(new URL('host-loss-trials.ts', import.meta.url)), attempt, String(trials)]
     const signal = AbortSignal.timeout((trials + 2) * trialSeconds * 1000)
     const code = await runInSandbox(program, { hasNamespaces: true, signal })
     if (code !== 0) throw new Error(`the trials ended with ${code}`)

@@ -26,7 +26,7 @@ export async function measureListeners(
         'CPU of all nodes per pair': [alone.nodeCpuMicros, 'us'],
       })
       const workerData: ListenerOptions = { addresses: cluster.nodes.map(({ http }) => http), listeners, prefix }
-      const thread = new Worker(new URL('./listening-thread.js', import.meta.url), { workerData })
+      const thread = new Worker(new URL('./listening-thread.ts', import.meta.url), { workerData })
       await once(thread, 'message')
       const { pairsPerSecond, nodeCpuMicros } = await measurePairs(cluster, load)
       thread.postMessage('the load is over')

@@ -38,7 +38,7 @@ interface ProfiledProcess {
   readonly probe: typeof probe
 }
 
-const preload = new URL('profile-probe.js', import.meta.url).href
+const preload = new URL('profile-probe.ts', import.meta.url).href
 /** With these timeouts, a busy machine rarely causes an election. */
 const flags = ['--election-timeout-min-ms', '4500', '--election-timeout-max-ms', '5500']
 

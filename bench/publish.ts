@@ -14,7 +14,7 @@ import { readReport } from './report.ts'
 
 const page = join(thisBuild.directory, 'bench/README.md')
 const chart = join(thisBuild.directory, 'docs/pictures/peers.svg')
-const main = fileURLToPath(new URL('main.js', import.meta.url))
+const main = fileURLToPath(new URL('main.ts', import.meta.url))
 
 export interface PublishOptions {
   /** The name of one section, or '' for all. */

@@ -1,23 +1,21 @@
 // npm's `prepare`: builds the package when it is packed, and when npm installs it from git. `npm ci` runs it, too, and
-// may have left the compiler out (`--omit=dev`); then there is nothing to do. Tests are compiled when they run.
+// may have left the compiler out (`--omit=dev`); then there is nothing to do.
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { bundlePrograms, cliDirectory } from './pack/program-bundles.mjs'
+import { join } from 'node:path'
+import { buildDeclarations, buildPrograms, compiler } from './build.mjs'
+import { cliDirectory } from './pack/program-bundles.mjs'
 import { makeCommonJs } from './pack/commonjs.mjs'
-import { exitCodeOf } from './programs.mjs'
+import { root } from './root.mjs'
 
-process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
-const compiler = 'node_modules/typescript/bin/tsc'
+process.chdir(root)
 // npm also runs `prepare` for every `npx holdfast` in a clone. Skip the build then: it takes seconds and rewrites files
 // that other processes are loading.
 const isOnlyRun = process.env.npm_command === 'exec' && existsSync(join(cliDirectory, 'main.js'))
 if (existsSync(compiler) && !isOnlyRun) {
-  const result = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.package.json'], { stdio: ['ignore', 2, 2] })
-  if (result.status !== 0) process.exit(exitCodeOf('tsc', result))
+  await buildDeclarations()
+  await buildPrograms()
   await makeCommonJs()
-  await bundlePrograms()
 }
 
 // Tap applies the plugin list of .taprc only after it has rebuilt itself, so its first run would fail. The variable is

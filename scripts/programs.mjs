@@ -1,4 +1,5 @@
-// Explains the failures of a program that cannot report them itself.
+// Runs the programs of a build, and explains the failures that a program cannot report itself.
+import { spawnSync } from 'node:child_process'
 
 /**
  * @param {string} program
@@ -18,4 +19,16 @@ export function exitCodeOf(program, { status, signal, error }) {
   if (error !== undefined) console.error(describeStartFailure(program, error))
   else if (status === null) console.error(`${program} was killed by ${signal}`)
   return status ?? 1
+}
+
+/**
+ * Runs a program, and exits if it fails.
+ * @param {string} program
+ * @param {string[]} args
+ * @param {string} name The program's name in messages.
+ */
+export function runOrExit(program, args, name = program) {
+  // Output goes to stderr, so that a script reading our stdout sees only its own results.
+  const exitCode = exitCodeOf(name, spawnSync(program, args, { stdio: ['ignore', 2, 2] }))
+  if (exitCode !== 0) process.exit(exitCode)
 }

@@ -4,15 +4,15 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { accessSync, constants, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { describeStartFailure } from './programs.mjs'
+import { root } from './root.mjs'
 
 /** Holds the conda environments. `npm ci` deletes it. */
-export const cache = fileURLToPath(new URL('../node_modules/.cache', import.meta.url))
+export const cache = join(root, 'node_modules/.cache')
 export const isRoot = process.getuid?.() === 0
 export const canUseApt = isRoot && isInPath('apt-get')
 
-if (process.argv[1] === fileURLToPath(import.meta.url) && canUseApt) await installDebianPackages(process.argv.slice(2))
+if (import.meta.main && canUseApt) await installDebianPackages(process.argv.slice(2))
 
 /**
  * Installs packages without starting their services, and without PostgreSQL's default database cluster.

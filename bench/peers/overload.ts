@@ -99,7 +99,7 @@ async function sample(contender: Contender<ReplicatedSystem>, burst: Burst): Pro
       lease.prepareAcquire(Array.from({ length: burst.locksPerCall }, (__, part) => `${connection}-${call}-${part}`)),
     ),
   )
-  const bystander = new Worker(new URL('bystander.js', import.meta.url), { workerData: target })
+  const bystander = new Worker(new URL('bystander.ts', import.meta.url), { workerData: target })
   await using _bystander = { [Symbol.asyncDispose]: async () => void (await bystander.terminate()) }
   await once(bystander, 'message')
   const electionsBefore = await system.elections()

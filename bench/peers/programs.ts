@@ -6,9 +6,10 @@ import { cpSync, existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
 import { pathToFileURL } from 'node:url'
-import { compiled } from '../../test/support/compiled.ts'
+import { fromRoot } from '../../test/support/checkout.ts'
 import { compiledFile, thisBuild } from '../builds.ts'
 import type { Build } from '../builds.ts'
+import { withoutTypes } from '../without-types.ts'
 
 export type Language = 'Node.js' | 'Python' | 'Go' | 'Java'
 
@@ -65,7 +66,7 @@ function commandOf(program: Program, build: Build): readonly [string, ...string[
   switch (language) {
     case 'Node.js': {
       const library = pathToFileURL(compiledFile(build, 'client/index.js')).href
-      return [process.execPath, compiled(`bench/peers/node/${kind}.js`), library]
+      return [process.execPath, withoutTypes(fromRoot(`bench/peers/node/${kind}.ts`)), library]
     }
     case 'Python':
       return ['python3', join(sources, `python/${kind}.py`)]

@@ -9,7 +9,7 @@ import { median } from '../statistics.ts'
 import { Servers } from './servers.ts'
 import { host } from './system.ts'
 
-const program = fileURLToPath(new URL('relay-process.js', import.meta.url))
+const program = fileURLToPath(new URL('relay-process.ts', import.meta.url))
 
 export class Relays implements AsyncDisposable {
   readonly #servers = new Servers()

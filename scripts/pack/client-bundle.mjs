@@ -6,13 +6,11 @@ import { build, transform } from 'esbuild'
 import { bundleCli, bundling, cliDirectory, restoreClassNames } from './program-bundles.mjs'
 import { asCommonJs, copyDeclarations } from './commonjs.mjs'
 import { licensesOf } from './licenses.mjs'
-import { writeWorkerText } from './worker-text.mjs'
 
 const source = 'build/src'
 const libraries = ['client', 'guard']
 
 export async function bundleClient(directory) {
-  await writeWorkerText(join(source, 'client'))
   const inputs = [...(await bundleCli()), ...(await bundleLibraries(join(directory, 'cjs')))]
   for (const name of libraries) await writeEntryPoints(directory, name)
   await bundleOtel(directory)

@@ -2,12 +2,12 @@
 // at about a megabyte, and has the same entry points as the package `holdfast`.
 import { spawnSync } from 'node:child_process'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
 import { exitCodeOf } from '../programs.mjs'
+import { root } from '../root.mjs'
 import { bundleClient } from './client-bundle.mjs'
 
-process.chdir(join(dirname(fileURLToPath(import.meta.url)), '../..'))
+process.chdir(root)
 
 const directory = 'build/client-package'
 

@@ -4,7 +4,6 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { writeWorkerText } from './worker-text.mjs'
 
 const source = 'build/src'
 const copy = 'build/cjs'
@@ -21,7 +20,6 @@ export const asCommonJs = {
 
 export async function makeCommonJs() {
   const { build } = await import('esbuild')
-  await writeWorkerText(join(source, 'client'))
   rmSync(copy, { recursive: true, force: true })
   mkdirSync(copy, { recursive: true })
   writeFileSync(join(copy, 'package.json'), '{ "type": "commonjs" }\n')

@@ -4,12 +4,12 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { Command } from 'commander'
 import { bashScript, zshScript } from '../../build/src/cli/commands/completion.js'
 import { createProgram } from '../../build/src/cli/program.js'
 import { ownRelease } from '../../build/src/base/version.js'
+import { root } from '../root.mjs'
 import { copyProgram } from './copy-program.mjs'
 import { manPage } from './debian/man-page.mjs'
 import { copyRuntime, findRuntime } from './debian/runtime.mjs'
@@ -18,7 +18,7 @@ import { copyManual } from './manual.mjs'
 
 const program = await createProgram()
 
-process.chdir(join(dirname(fileURLToPath(import.meta.url)), '../..'))
+process.chdir(root)
 
 const command = new Command('npm run pack:debian --')
   .option('--node <program>', 'the Node.js runtime to include', process.execPath)

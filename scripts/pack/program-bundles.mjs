@@ -1,17 +1,17 @@
 // Bundles the node, the CLI and the libraries, so that they start quickly. Node.js 20 takes over a millisecond for each ES
 // module, and an `import` of a built-in module also loads all of its lazy parts. The programs are therefore CommonJS. All
-// bundles are at the depth of the compiled modules, so the relative path of package.json holds. The inputs are the
-// sources, because the compiler repeats its support code for `using` in every module.
+// bundles are at the depth of the compiled modules, so the relative path of package.json holds.
 //
 // Packages that a node needs only a few files of are bundled or copied here too, so that users do not install them.
 import { execFileSync } from 'node:child_process'
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { isWritable } from '../writable.mjs'
 import { asCommonJs, libraries } from './commonjs.mjs'
 import { licensesOf } from './licenses.mjs'
-import { workerTextModule, workerTextOf } from './worker-text.mjs'
+import { update } from './update.mjs'
+import { bundleRenewalThread } from './worker-text.mjs'
 
 export const cliDirectory = 'build/bundled/cli'
 const librariesDirectory = 'build/bundled/lib'
@@ -81,9 +81,8 @@ export function writeCodeCaches(root, node = process.execPath) {
  * an application's bundler may omit its file.
  */
 async function bundleLibraries() {
-  const worker = await workerTextOf('src/client/renewal/renewal-program.ts')
-  const embedWorker = (bundler) =>
-    bundler.onLoad({ filter: /renewal.worker-text\.ts$/ }, () => ({ contents: workerTextModule(worker) }))
+  const contents = await bundleRenewalThread()
+  const embedWorker = (bundler) => bundler.onLoad({ filter: /renewal.worker-text\.ts$/ }, () => ({ contents }))
   const { outputs } = await bundle(librariesDirectory, {
     entryPoints: Object.fromEntries(libraries.map((name) => [name, `src/${name}/index.ts`])),
     format: 'esm',
@@ -168,7 +167,6 @@ function copyLua() {
 /** Copies files of the package `from` unchanged, with its license. */
 function copy(outdir, { from, files, notice = '' }) {
   const inputs = files.map((file) => `node_modules/${from}/${file}`)
-  mkdirSync(outdir, { recursive: true })
   for (const input of inputs) update(join(outdir, basename(input)), readFileSync(input))
   update(join(outdir, 'LICENSES.txt'), licensesOf(inputs) + notice)
 }
@@ -195,7 +193,6 @@ async function bundle(outdir, { rewrite = (text) => text, licenseFile = 'LICENSE
     write: false,
     metafile: true,
   })
-  mkdirSync(outdir, { recursive: true })
   for (const { path, text } of outputFiles) update(path, rewrite(text))
   const inputs = Object.keys(metafile.inputs)
   const licenses = licensesOf(inputs)
@@ -232,9 +229,4 @@ function leaveOutPackages(bundler) {
     const isFromSource = kind !== 'entry-point' && importer.endsWith('.ts')
     return isFromSource && !bundled.includes(path) ? { path, external: true } : undefined
   })
-}
-
-/** Leaves an unchanged file alone, because another process may be loading it. */
-function update(path, content) {
-  if (!existsSync(path) || !readFileSync(path).equals(Buffer.from(content))) writeFileSync(path, content)
 }

@@ -4,8 +4,8 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { Command, Option } from 'commander'
+import { root } from '../root.mjs'
 import { isInPath } from '../system-packages.mjs'
 import { findRuntime } from './debian/runtime.mjs'
 
@@ -16,7 +16,6 @@ import { findRuntime } from './debian/runtime.mjs'
  * @property {() => void} [check] Throws if this machine cannot build it.
  */
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '../..')
 const defaultDirectory = join(root, 'build/release')
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 const names = ['server', 'client', 'wheel', 'sdist', 'jar', 'chart', 'manual', 'debian']

@@ -4,8 +4,8 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { root } from '../root.mjs'
 import { copyManual } from './manual.mjs'
 import { mermaidScript, preparePages } from './site/pages.mjs'
 import { installTools, mdBook, mermaidDirectory } from './site/tools.mjs'
@@ -14,7 +14,7 @@ const book = mkdtempSync(join(tmpdir(), 'holdfast-site-'))
 try {
   const { values } = parseArgs({ options: { archive: { type: 'string' } } })
   const archiveDirectory = values.archive === undefined ? null : resolve(values.archive)
-  process.chdir(join(dirname(fileURLToPath(import.meta.url)), '../..'))
+  process.chdir(root)
   await installTools()
   if (archiveDirectory === null) {
     buildSite(resolve('build/site'))

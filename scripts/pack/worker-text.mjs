@@ -1,23 +1,13 @@
-// Embeds the renewal worker's source as a string in the compiled client, so that it still starts after bundling.
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+// Embeds the renewal thread's code as a string in the built client, so that it still starts after bundling.
 
-/** `client` is the compiled directory of src/client. */
-export async function writeWorkerText(client) {
-  const text = await workerTextOf(join(client, 'renewal/renewal-program.js'))
-  writeFileSync(join(client, 'renewal/worker-text.js'), workerTextModule(text))
-}
+/** The module that the build replaces. */
+export const workerTextSource = 'src/client/renewal/worker-text.ts'
 
-/** Returns the module that replaces src/client/renewal/worker-text.ts. */
-export function workerTextModule(text) {
-  return `export const workerText = ${JSON.stringify(text)}\n`
-}
-
-/** Bundles the worker as CommonJS, so that its thread need not start a loader of ES modules. */
-export async function workerTextOf(entryPoint) {
+/** Returns the text of that module. The thread is bundled as CommonJS, so that it need not start a loader of ES modules. */
+export async function bundleRenewalThread() {
   const { build } = await import('esbuild')
   const { outputFiles } = await build({
-    entryPoints: [entryPoint],
+    entryPoints: ['src/client/renewal/renewal-program.ts'],
     bundle: true,
     write: false,
     format: 'cjs',
@@ -26,5 +16,5 @@ export async function workerTextOf(entryPoint) {
     minify: true,
     logLevel: 'warning',
   })
-  return outputFiles[0].text
+  return `export const workerText = ${JSON.stringify(outputFiles[0].text)}\n`
 }

@@ -1,6 +1,6 @@
 // Collects the coverage of a test run (coverage-recorder.mjs) and prints it with c8, and with coverage.py for Python.
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { exitCodeOf } from '../programs.mjs'
@@ -17,11 +17,8 @@ export async function withCoverage(runTests) {
     const testStatus = await runTests(directory)
     const reportStatus = await run([
       ...['node_modules/.bin/c8', 'report', '--temp-directory', directory, '--reporter', 'text'],
-      ...['--all', '--src', 'build/src', '--exclude', '**/*.d.ts'],
-      ...['--include', 'build/src/**'],
-      // Packing replaces this file with generated code.
-      ...['--exclude', '**/worker-text.js'],
-      ...typeOnlyFiles().flatMap((file) => ['--exclude', file]),
+      ...['--all', '--src', 'src', '--include', 'src/**/*.ts', '--exclude', '**/*.d.ts'],
+      ...(await typeOnlyFiles()).flatMap((file) => ['--exclude', file]),
     ]).status
     const pythonStatus = reportPython(join(directory, 'python'))
     return testStatus || reportStatus || pythonStatus
@@ -45,8 +42,9 @@ function reportPython(directory) {
 }
 
 /** Files without any code would be reported as never run. */
-function typeOnlyFiles() {
-  return readdirSync('build/src', { recursive: true })
-    .map((name) => join('build/src', name))
-    .filter((file) => file.endsWith('.js') && /^(\/\/.*\n)*export {};\n/.test(readFileSync(file, 'utf8')))
+async function typeOnlyFiles() {
+  // The runner loads this module before the packages are installed.
+  const { transformSync } = await import('esbuild')
+  const hasCode = (file) => transformSync(readFileSync(file, 'utf8'), { loader: 'ts' }).code !== ''
+  return globSync('src/**/*.ts').filter((file) => !hasCode(file))
 }

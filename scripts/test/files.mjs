@@ -26,13 +26,8 @@ const kinds = {
  * @typedef {Omit<import('./suites.mjs').Suite, keyof Kind> & Kind & { files?: string[] }} Group
  */
 
-/** @param {string} file */
-export function sourceOf(file) {
-  return file.replace(/^build\//, '').replace(/\.js$/, '.ts')
-}
-
 /**
- * The source files of the tests in a directory.
+ * The test files in a directory.
  * @param {string} directory
  */
 export function testsIn(directory) {
@@ -75,16 +70,12 @@ export function groupsOf(sources) {
   return suites.flatMap((suite) => {
     const owned = sources.filter((source) => suiteOf(source) === suite)
     return Object.entries(kinds).flatMap(([suffix, kind]) => {
-      const files = owned.filter((source) => suffixOf(source) === suffix).map(compiledOf)
+      const files = owned.filter((source) => suffixOf(source) === suffix)
       const { needs = [], releaseNeeds = [] } = suite
       const ofTier = kind.tier === 'release' ? { needs: [...needs, ...releaseNeeds], env: {} } : { needs }
       return files.length === 0 ? [] : { ...suite, ...kind, ...ofTier, files }
     })
   })
-}
-
-function compiledOf(source) {
-  return `build/${source.replace(/\.ts$/, '.js')}`
 }
 
 function suffixOf(source) {
@@ -113,7 +104,7 @@ function suiteOf(source) {
 function repeatingGroup(suite, sources) {
   const repeated = repeatedBy(suite, sources)
   const needs = new Set([suite, ...groupsOf(repeated)].flatMap((group) => group.needs ?? []))
-  return { tier: 'release', phase: 'in-process', ...suite, needs: [...needs], files: repeated.map(compiledOf) }
+  return { tier: 'release', phase: 'in-process', ...suite, needs: [...needs], files: repeated }
 }
 
 function repeatedBy({ name, repeats: { prefixes, except = [] } }, sources) {

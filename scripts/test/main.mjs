@@ -2,12 +2,12 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { root } from '../root.mjs'
 import { withCoverage } from './coverage.mjs'
-import { groupsInTiers, groupsOf, sourceOf, testsIn } from './files.mjs'
+import { groupsInTiers, groupsOf, testsIn } from './files.mjs'
 import { openJournal } from './results.mjs'
-import { run, runSuites } from './runner.mjs'
+import { afterBuild, run, runSuites, withCompileCache } from './runner.mjs'
 import { runSingleFiles } from './single-files.mjs'
 import { parts, suites } from './suites.mjs'
 
@@ -19,7 +19,7 @@ const usage = `usage: npm test -- [TIER | SUITE ... | PATH ...] [FLAG ...]
   npm test -- release        all three tiers, with the full run counts of property tests
   npm test -- SUITE ...      these suites, in all tiers or in a named one; a suite that is a program takes flags, such as --help
   npm test -- DIRECTORY      every test file in this directory, of all tiers
-  npm test -- FILE           this file with its full output, from source (.ts) or compiled (.js)
+  npm test -- FILE           this file with its full output
 
   --part NAME                with release: run only the suites of this part
   --resume                   with release: run only what has not passed yet
@@ -39,7 +39,7 @@ const tiersOf = { quick: ['quick'], long: ['long'], all: ['quick', 'long'], rele
 
 // After `nohup npm test`, this variable would make every CLI that a test starts ignore SIGHUP.
 delete process.env._
-process.chdir(fileURLToPath(new URL('../..', import.meta.url)))
+process.chdir(root)
 process.exitCode = await main(process.argv.slice(2))
 
 /** @param {string[]} args */
@@ -52,7 +52,7 @@ async function main(args) {
     const status = build()
     if (status !== 0) return status
     for (const need of [...needs, ...releaseNeeds]) await need.install()
-    return run([`build/${program}`, ...rest]).status
+    return run([program, ...rest], { env: { ...afterBuild, ...withCompileCache } }).status
   }
 
   const { words, flags } = parse(args)
@@ -105,7 +105,7 @@ function checkPart(part, words) {
 /** A path can be relative to the directory in which npm was started, or to the root. */
 function pathOf(word) {
   const candidates = [process.env.INIT_CWD ?? '.', '.'].map((base) => relative('.', resolve(base, word)))
-  const isTestPath = (path) => /^(build\/)?test(\/|$)/.test(path) && existsSync(sourceOf(path))
+  const isTestPath = (path) => /^test(\/|$)/.test(path) && existsSync(path)
   return candidates.find(isTestPath) ?? rejectUsage(`There is no suite, test file or test directory named "${word}".`)
 }
 
@@ -126,8 +126,8 @@ function runNamed(words, flags) {
 }
 
 async function runPaths(paths, flags) {
-  const isDirectory = (path) => statSync(sourceOf(path)).isDirectory()
-  const files = paths.flatMap((path) => (isDirectory(path) ? testsIn(sourceOf(path)) : path))
+  const isDirectory = (path) => statSync(path).isDirectory()
+  const files = paths.flatMap((path) => (isDirectory(path) ? testsIn(path) : path))
   if (files.length === 0) rejectUsage(`There is no test file in ${paths.join(' or ')}.`)
   if (files.length > 1 && flags.nodeFlags.includes('--watch')) rejectUsage('--watch takes only one file.')
   if (flags.coverage && needsFullOutput(flags)) rejectUsage('--coverage cannot be combined with other flags.')
@@ -135,14 +135,14 @@ async function runPaths(paths, flags) {
     rejectUsage('--stall cannot be combined with --grep, --inspect or --watch.')
   // Files that are selected by path use the full run counts, and all of them can record coverage.
   const overrides = { env: {}, ...(flags.coverage && { coverage: undefined }) }
-  const selected = groupsOf(files.map(sourceOf)).map((group) => ({ ...group, ...overrides }))
+  const selected = groupsOf(files).map((group) => ({ ...group, ...overrides }))
   if (!needsFullOutput(flags) && (flags.coverage || flags.stall !== undefined || paths.some(isDirectory)))
     return runSelected(selected, flags)
 
   const needs = new Set(selected.flatMap((group) => group.needs).filter((need) => need.obstacle() === null))
   const steps = new Set(selected.flatMap(({ before }) => before ?? []))
-  const needsCompiledFiles = needs.size > 0 || steps.size > 0 || files.some((file) => !file.endsWith('.ts'))
-  const status = needsCompiledFiles ? build() : build('--no-compile')
+  // Otherwise, a file that starts a node or the CLI updates the build itself, also on each run of --watch.
+  const status = needs.size > 0 || steps.size > 0 ? build() : build('--no-compile')
   if (status !== 0) return status
   for (const need of needs) await tryToInstall(need)
   for (const step of steps) await step()

@@ -173,7 +173,7 @@ export const linux = {
 /** @type {Need} The earlier releases, compiled from the git history. */
 export const releases = {
   obstacle: () => (existsSync('.git') && !existsSync('.git/shallow') ? null : 'it needs the full git history'),
-  install: () => run(process.execPath, 'build/test/released/compile.js'),
+  install: () => run(process.execPath, 'test/released/compile.ts'),
 }
 
 /**
@@ -183,7 +183,7 @@ export const releases = {
 export function release(version) {
   return {
     obstacle: releases.obstacle,
-    install: () => run(process.execPath, 'build/test/released/compile.js', version),
+    install: () => run(process.execPath, 'test/released/compile.ts', version),
   }
 }
 

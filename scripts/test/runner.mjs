@@ -11,7 +11,7 @@ import { availableParallelism, tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describeStartFailure } from '../programs.mjs'
-import { sourceOf } from './files.mjs'
+import { root } from '../root.mjs'
 import { cpuSeconds, excerpt, printResult, printSummary, splitOutput } from './results.mjs'
 import { jobVariable, stallRepeatedly } from './stalls.mjs'
 
@@ -22,6 +22,10 @@ const batchSizeMax = 16
 /** Tests with sockets and processes often wait, so one job for each core would leave the machine partly idle. */
 const defaultJobs = Math.min(availableParallelism() + 1, 8)
 export const testEnvironment = { TAP_TIMEOUT: String(timeoutSeconds.default) }
+/** Tells test/support/checkout.ts not to build again, which could replace files that other tests are using. */
+export const afterBuild = { TEST_BUILT_CHECKOUT: root }
+/** Lets repeated runs of one file or program reuse the modules that have not changed. */
+export const withCompileCache = { NODE_COMPILE_CACHE: join(root, 'build/compile-cache') }
 
 /**
  * Most test processes end before optimized code pays for its compilation, so optimizing later saves a fifth of their CPU
@@ -118,10 +122,10 @@ function jobsOf(selected, isDone) {
       (error) => error.message,
     )
     if (suite.program === undefined) {
-      const left = suite.files.filter((file) => !isDone(suite, sourceOf(file)))
+      const left = suite.files.filter((file) => !isDone(suite, file))
       return batchesOf(suite, left).map((files) => ({ suite, files, installError }))
     }
-    const name = sourceOf(suite.program)
+    const name = suite.program
     return isDone(suite, name) ? [] : { suite, name, installError }
   })
 }
@@ -138,7 +142,7 @@ function batchesOf({ phase }, files) {
 async function runJob({ suite, files, name, installError }, context) {
   if (isInterrupted) return
   const error = await installError
-  if (error !== null) context.report(failure(suite.name, name ?? sourceOf(files[0]), error))
+  if (error !== null) context.report(failure(suite.name, name ?? files[0], error))
   else if (files === undefined) context.report(await runProgram(suite, name, context))
   else await runFiles(suite, files, context)
 }
@@ -146,7 +150,7 @@ async function runJob({ suite, files, name, installError }, context) {
 async function runProgram(suite, name, context) {
   const { exitCode, output, stalled, ...times } = await runLogged(
     suite,
-    [`build/${suite.program}`, ...(suite.args ?? [])],
+    [suite.program, ...(suite.args ?? [])],
     context,
   )
   if (exitCode === 0) process.stdout.write(output)
@@ -169,7 +173,7 @@ export async function runFiles(suite, files, context) {
       context.report({
         ...result,
         suite: suite.name,
-        name: sourceOf(left[at]),
+        name: left[at],
         output: excerpt(result.output) + repeat,
       })
     }
@@ -187,13 +191,13 @@ function repeatCommand({ env = {}, node = 'node' }, files) {
 async function runLogged(suite, args, { scratch, coverage, stalls }) {
   const isRecorded = coverage !== null && suite.coverage !== false
   const NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --import=${new URL('coverage-recorder.mjs', import.meta.url).href}`
-  // Node.js 22 and later can reuse compiled modules, which would make coverage imprecise.
+  // The compile cache saves stripping the types in every process, but would make coverage imprecise.
   const recording = isRecorded
     ? { TEST_COVERAGE: coverage, NODE_OPTIONS }
     : { NODE_COMPILE_CACHE: join(scratch, 'cache') }
   const id = randomUUID()
   const timeout = timeoutSeconds[suite.tier] ?? timeoutSeconds.default
-  const env = { TAP_TIMEOUT: String(timeout), ...recording, ...suite.env, [jobVariable]: id }
+  const env = { TAP_TIMEOUT: String(timeout), ...afterBuild, ...recording, ...suite.env, [jobVariable]: id }
   // Loading these certificates can double the start time of every Node.js process.
   if (!suite.usesRegistry) env.NODE_EXTRA_CA_CERTS = undefined
   const startedAt = performance.now()
@@ -210,7 +214,7 @@ async function runLogged(suite, args, { scratch, coverage, stalls }) {
   // Tap's own timeout cannot interrupt a busy loop.
   const timer = setTimeout(() => child.kill('SIGKILL'), (suite.hoursMax ?? 0) * 3_600_000 || timeout * 1500)
   const ended = new AbortController()
-  const job = { pid: child.pid, id, name: args.filter((arg) => arg.startsWith('build/')).join() }
+  const job = { pid: child.pid, id, name: args.filter((arg) => arg.startsWith('test/')).join() }
   const stalling = stalls === undefined ? [] : stallRepeatedly(job, stalls, ended.signal)
   const exitCode = await status
   clearTimeout(timer)

@@ -1,25 +1,24 @@
 // Runs test files with their full TAP output, each in a process of its own, for a contributor who works on them.
 import { createInterface } from 'node:readline'
-import { run, testEnvironment } from './runner.mjs'
+import { run, testEnvironment, withCompileCache } from './runner.mjs'
 
 /**
  * Stops at the first file that fails, and returns an exit code.
- * @param {string[]} files Source files or compiled files.
+ * @param {string[]} files
  * @param {object} options
  * @param {string[]} options.grep Text or a /pattern/ for each level of nested tests.
  * @param {string[]} options.nodeFlags
  */
 export async function runSingleFiles(files, { grep, nodeFlags }) {
-  const env = { ...testEnvironment }
+  const env = { ...testEnvironment, ...withCompileCache }
   if (grep.length > 0) env.TAP_GREP = grep.map(patternOf).join('\n')
   // A test that is stopped at a breakpoint must not time out.
   if (nodeFlags.some((flag) => flag.startsWith('--inspect'))) env.TAP_TIMEOUT = '0'
   const selectedTest = `${'    '.repeat(Math.max(0, grep.length - 1))}# Subtest`
+  const preload = `--import=${import.meta.resolve('./exact-patterns.mjs')}`
   let hasMatch = grep.length === 0
   for (const file of files) {
-    const preloads = [...(file.endsWith('.ts') ? ['from-source.mjs'] : []), 'exact-patterns.mjs']
-    const imports = preloads.map((name) => `--import=${new URL(name, import.meta.url).href}`)
-    const { child, status } = run([...nodeFlags, ...imports, file], { env, stdio: ['inherit', 'pipe', 'inherit'] })
+    const { child, status } = run([...nodeFlags, preload, file], { env, stdio: ['inherit', 'pipe', 'inherit'] })
     for await (const line of createInterface({ input: child.stdout })) {
       hasMatch ||= line.startsWith(selectedTest)
       console.log(line)

@@ -7,6 +7,7 @@ import { on } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { asError } from '../base/assert.ts'
+import { packageFile } from '../base/package-files.ts'
 import type { Checkpoint } from '../codec/checkpoint.ts'
 import type { LoadedRecordBytes } from '../codec/record.ts'
 import type { LoadRecords } from './state-store.ts'
@@ -35,8 +36,7 @@ export interface Preload {
 }
 
 export const defaultPreloadOptions: PreloadOptions = {
-  // The file is beside this module, and beside the node's bundle.
-  file: new URL('preload-worker.js', import.meta.url),
+  file: packageFile('build/bundled/node/preload-worker.js'),
   // For a smaller checkpoint, the thread's start would use more CPU time than the main thread saves.
   recordsMin: 20_000,
 }

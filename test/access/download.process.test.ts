@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { authority, certificate } from '../support/tls/test-certificates.ts'
 
@@ -68,7 +68,7 @@ const impostorProxy = await listen(proxying(createHttpsServer(await tlsFor('othe
 
 /** Downloads from each host with its variables, and returns the texts or the error messages. */
 async function downloads(...cases: readonly (readonly [host: string, variables: object])[]): Promise<string[]> {
-  const script = `import { download } from '${pathToFileURL(compiled('src/access/download.js')).href}'
+  const script = `import { download } from '${pathToFileURL(fromRoot('src/access/download.ts')).href}'
     for (const [host, variables] of ${JSON.stringify(cases)}) {
       Object.assign(process.env, { NO_PROXY: '' }, variables)
       console.log(await download('https://' + host + '/keys').catch(({ message }) => message.replaceAll('\\n', ' ')))

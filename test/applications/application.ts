@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { authority, certificate } from '../support/tls/test-certificates.ts'
 

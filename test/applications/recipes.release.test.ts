@@ -7,7 +7,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { dailyAt, minutesAgo } from '../drill/times.ts'
 import { clientTarball } from '../package/projects.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { Application } from './application.ts'
 

@@ -1,4 +1,4 @@
-// The drill starts the benchmark's programs, and `npm test -- FILE` runs the drill from source.
+// The drill starts the benchmark's programs.
 import t from 'tap'
 import { node } from '../repo/run-node.ts'
 
@@ -11,7 +11,7 @@ const script = `import { startProgram } from './bench/peers/programs.ts'
   holder.stdin.end()`
 
 t.test('a test that runs from source can start a program of the benchmark', async (t) => {
-  t.match(node('--import=./scripts/test/from-source.mjs', '--input-type=module', '--eval', script), {
+  t.match(node('--input-type=module', '--eval', script), {
     status: 0,
     stdout: /^status 0$/m,
   })

@@ -6,7 +6,7 @@ import { describeFileSystem } from '../../bench/file-system.ts'
 import { idleWarmUpLoad } from '../../bench/peers/footprint.ts'
 import { blocksOf, publishedPart, sections, withBlocks } from '../../bench/published.ts'
 import { Collector } from '../../bench/report.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 const page = readFileSync(join(root, 'bench/README.md'), 'utf8')
 

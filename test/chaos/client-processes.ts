@@ -6,7 +6,7 @@ import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Address } from '../../src/base/address.ts'
-import { compiled, root } from '../support/compiled.ts'
+import { built, fromRoot, root } from '../support/checkout.ts'
 import { exitCodes } from '../../src/cli/common/exit-codes.ts'
 import type { Random } from '../support/random.ts'
 import { until } from '../support/processes/process-cluster.ts'
@@ -15,11 +15,11 @@ import { instant } from './clients/instant.ts'
 import type { ClientPlan } from './clients/main.ts'
 import type { RedisPlan } from './clients/redis-clients.ts'
 
-const clientProgram = compiled('test/chaos/clients/main.js')
+const clientProgram = fromRoot('test/chaos/clients/main.ts')
 const pythonProgram = join(root, 'test/chaos/clients/python_client.py')
-const redisProgram = compiled('test/chaos/clients/redis-clients.js')
-const jobProgram = compiled('test/chaos/clients/job.js')
-const holdfast = compiled('bundled/cli/main.js')
+const redisProgram = fromRoot('test/chaos/clients/redis-clients.ts')
+const jobProgram = fromRoot('test/chaos/clients/job.ts')
+const holdfast = built('bundled/cli/main.js')
 
 /** Shared by all clients except the jobs, which have a lock of their own. */
 const locks = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']

@@ -6,7 +6,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { runInSandbox, whyNoNamespaces } from './sandbox.ts'
 import type { RunPlan } from './run.ts'
 import { mutants } from '../mutants/catalog.ts'
@@ -39,7 +39,7 @@ const directory = mkdtempSync(join(tmpdir(), 'holdfast-chaos-'))
 try {
   const other = values.build === undefined ? null : resolve(values.build, 'build/src/main.js')
   const plan: RunPlan = { minutes, seed, hasNamespaces, directory, report, program: mistaken?.program ?? other }
-  const program = [compiled('test/chaos/run.js'), JSON.stringify(plan)]
+  const program = [fromRoot('test/chaos/run.ts'), JSON.stringify(plan)]
   process.exitCode = await runInSandbox(program, { hasNamespaces, signal: stop.signal })
 } finally {
   rmSync(directory, { recursive: true, force: true })

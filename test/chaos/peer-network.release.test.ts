@@ -1,9 +1,9 @@
 import t from 'tap'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { runInSandbox, whyNoNamespaces } from './sandbox.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
-const trial = compiled('test/chaos/peer-network-trial.js')
+const trial = fromRoot('test/chaos/peer-network-trial.ts')
 
 for (const kind of whyNoNamespaces() === null ? ['proxies', 'namespaces'] : ['proxies']) {
   t.test(`${kind}: a member that is cut off finds no leader until the network heals`, async (t) => {

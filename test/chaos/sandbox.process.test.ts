@@ -4,11 +4,11 @@ import { createReadStream } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { runInSandbox, whyNoNamespaces } from './sandbox.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
-const sandbox = compiled('test/chaos/sandbox.js')
+const sandbox = fromRoot('test/chaos/sandbox.ts')
 const modes = whyNoNamespaces() === null ? [false, true] : [false]
 
 interface Scene {

@@ -13,7 +13,7 @@ import {
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
-import { compiled } from '../support/compiled.ts'
+import { built } from '../support/checkout.ts'
 import { environmentFor, holdfast } from '../support/processes/command-line.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
@@ -35,7 +35,7 @@ writeFileSync(
   `require('./spy.cjs')
   process.umask(process.env.UMASK ?? 0)
   if (process.env.RELEASE) Object.defineProperty(process.versions, 'node', { value: process.env.RELEASE })
-  console.log(require(${JSON.stringify(compiled('bundled/cli/code-cache.js'))}).requireBundle(process.argv[2]).read())`,
+  console.log(require(${JSON.stringify(built('bundled/cli/code-cache.js'))}).requireBundle(process.argv[2]).read())`,
 )
 
 class Bundle {
@@ -146,7 +146,7 @@ t.test("the build has cached every bundle of `run`, also for the tests' preloads
 t.test('the bundles of `run` load neither TLS, cryptography nor threads before they use them', async (t) => {
   const lister = join(scripts, 'lister.cjs')
   writeFileSync(lister, `process.on('exit', () => require('node:fs').writeSync(1, process.moduleLoadList.join('\\n')))`)
-  const args = ['--require', lister, compiled('bundled/cli/main.js'), 'run', '--', 'true']
+  const args = ['--require', lister, built('bundled/cli/main.js'), 'run', '--', 'true']
   const { stdout } = spawnSync(process.execPath, args, { env: { NODE_V8_COVERAGE: '' }, encoding: 'utf8' })
   t.same(stdout.match(/^NativeModule (?:http|https|tls|crypto|worker_threads)$/gm), ['NativeModule http'])
 })

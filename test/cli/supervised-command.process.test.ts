@@ -10,13 +10,13 @@ import { startSupervised } from '../../src/cli/supervise/supervised-command.ts'
 import { awaitTurn } from '../../src/cli/supervise/turns.ts'
 import { systemClock } from '../../src/client/shared/clock.ts'
 import { HoldfastError } from '../../src/client/shared/errors.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { deathOf, isAlive, pidIn } from '../support/processes/command-line.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 // Only the compiled module finds the watchdog's program.
-const { WatchdogLink } = await import(compiled('src/cli/supervise/watchdog-link.js'))
+const { WatchdogLink } = await import(fromRoot('src/cli/supervise/watchdog-link.ts'))
 
 /** It exits with 0 on SIGUSR1. */
 const idle = `trap 'exit 0' USR1; echo $$ >pid; while :; do sleep 0.05; done`

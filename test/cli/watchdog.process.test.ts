@@ -13,7 +13,7 @@ import { markVariable } from '../../src/cli/supervise/process-tree.ts'
 import { writeMessage } from '../../src/cli/supervise/watchdog-messages.ts'
 import type { WatchdogMessage } from '../../src/cli/supervise/watchdog-messages.ts'
 import { spawnWatchdogEarly, takeWatchdog } from '../../src/cli/supervise/watchdog-process.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
@@ -22,7 +22,7 @@ async function startWatchdog(
   words: readonly WatchdogMessage[],
   flags: readonly string[] = [],
 ): Promise<ChildProcess> {
-  const watchdog = spawnForTest(process.execPath, [...flags, compiled('src/cli/supervise/watchdog.js')])
+  const watchdog = spawnForTest(process.execPath, [...flags, fromRoot('src/cli/supervise/watchdog.ts')])
   t.teardown(() => watchdog.kill('SIGKILL'))
   await once(watchdog.stdout, 'data')
   for (const word of words) watchdog.stdin.write(writeMessage(word))

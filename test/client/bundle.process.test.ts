@@ -5,7 +5,7 @@ import { execFile } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { build, root } from '../support/compiled.ts'
+import { build, root } from '../support/checkout.ts'
 
 build()
 const { TestCluster } = await import('holdfast/testing')

@@ -1,7 +1,7 @@
 // Copies the compiled client without the server, as in a deployment or a bundler's input.
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
-import { compiled } from '../support/compiled.ts'
+import { built } from '../support/checkout.ts'
 
 /** The files outside src/client and src/scheduling that the client imports. */
 export const clientDependencies = [
@@ -27,5 +27,5 @@ export const clientDependencies = [
 
 export function copyClient(directory: string) {
   for (const part of ['client', 'scheduling', ...clientDependencies])
-    cpSync(compiled(`src/${part}`), join(directory, part), { recursive: true })
+    cpSync(built(`src/${part}`), join(directory, part), { recursive: true })
 }

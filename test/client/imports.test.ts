@@ -4,13 +4,13 @@ import { buildSync } from 'esbuild'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
-import { compiled, root } from '../support/compiled.ts'
+import { built, root } from '../support/checkout.ts'
 import { clientDependencies, copyClient } from './deployed.ts'
 
 t.test('the client imports no package but croner, and no code of the server', async (t) => {
   const { metafile } = buildSync({
     entryPoints: ['client/index.js', 'client/renewal/renewal-program.js'],
-    absWorkingDir: compiled('src'),
+    absWorkingDir: built('src'),
     ...{ bundle: true, packages: 'external', platform: 'node', format: 'esm', outdir: '.' },
     ...{ write: false, allowOverwrite: true, metafile: true },
   })

@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { appendFileSync, cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { isAlive } from '../support/processes/command-line.ts'
 import { prepareScript, script } from './cluster-script.ts'
 

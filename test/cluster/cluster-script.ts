@@ -5,7 +5,7 @@ import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { spawnForTest, whenTestIsGone } from '../support/processes/end-with-test.ts'
 import { freePortRange } from '../support/processes/process-cluster.ts'
 

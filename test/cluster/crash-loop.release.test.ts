@@ -3,7 +3,7 @@ import t from 'tap'
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RunningProcess } from '../support/processes/command-line.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
@@ -17,7 +17,7 @@ t.test('three healthy workers keep 18 of 24 partitions beside one that crashes e
   const endpoints = (await ProcessCluster.start(t, 1)).nodes.map(({ url }) => url)
   const start = () => {
     const env = { ...process.env, HOLDFAST_ENDPOINTS: endpoints.join(',') }
-    const program = compiled('test/support/processes/counting-worker.js')
+    const program = fromRoot('test/support/processes/counting-worker.ts')
     const child = spawnForTest(process.execPath, [program], { env, stdio: ['ignore', 'pipe', 'pipe'] })
     t.teardown(() => child.kill('SIGKILL'))
     return Object.assign(new RunningProcess(child), { owner: `${hostname()}:${child.pid}` })

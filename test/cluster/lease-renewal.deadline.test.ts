@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline'
 import t from 'tap'
 import type { Test } from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { LockClient, lostExitCode } from '../../src/client/index.ts'
 import { isAlive } from '../support/processes/command-line.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
@@ -14,7 +14,7 @@ import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { WatchedProxy } from '../support/proxies/watched-proxy.ts'
 
 const node = (await ProcessCluster.start(t, 1)).node('n1')
-const program = compiled('test/support/processes/lock-holder.js')
+const program = fromRoot('test/support/processes/lock-holder.ts')
 const ttlMs = 10_000
 /** The shortest TTL with the widest margins: the lock is lost one second before its deadline, and the kill is 100 ms before. */
 const widestMarginTtlMs = 20_000

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import t from 'tap'
 import { LockClient } from '../../src/client/index.ts'
 import { environmentFor, holdfast, isAlive, RunningProcess, start } from '../support/processes/command-line.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { callCluster } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
@@ -17,7 +17,7 @@ t.teardown(() => client.close())
 t.test('a holder with a blocked event loop learns of a revocation or a break, and onLost ends it', async (t) => {
   const check = async (how: string, onLost: string, verb: 'revoke' | 'break'): Promise<void> => {
     const name = `${how} ${onLost} ${verb}`
-    const parts = [compiled('test/support/processes/busy-holder.js'), url, name, how, onLost]
+    const parts = [fromRoot('test/support/processes/busy-holder.ts'), url, name, how, onLost]
     const holder = new RunningProcess(spawnForTest(process.execPath, parts, { stdio: ['ignore', 'pipe', 'pipe'] }))
     t.teardown(() => holder.signal('SIGKILL'))
     await holder.waitForOutput('working')

@@ -3,7 +3,7 @@
 import t from 'tap'
 import { LockClient } from '../../src/client/index.ts'
 import { RunningProcess } from '../support/processes/command-line.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
@@ -22,7 +22,7 @@ const dueAt = Date.now()
 const all: RunningProcess[] = []
 
 function startWorker({ catchUpMs }: { catchUpMs: number }): RunningProcess {
-  const args = [compiled('test/support/processes/partition-worker.js'), String(dueAt), String(catchUpMs)]
+  const args = [fromRoot('test/support/processes/partition-worker.ts'), String(dueAt), String(catchUpMs)]
   const env = { ...process.env, HOLDFAST_ENDPOINTS: endpoints.join(',') }
   const worker = new RunningProcess(spawnForTest(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'pipe'] }))
   t.teardown(() => worker.signal('SIGKILL'))

@@ -1,7 +1,7 @@
 // Tests the signals that log rotation and certificate renewal hooks send. A node survives them and opens no debugger.
 import { constants } from 'node:os'
 import t from 'tap'
-import { compiled } from '../support/compiled.ts'
+import { built } from '../support/checkout.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
@@ -29,7 +29,7 @@ t.test('a node does not outlive its terminal', async (t) => {
   const cluster = await ProcessCluster.prepare(t, 1)
   const node = cluster.node('n1')
   const flags = ['--id', 'n1', '--members', cluster.members, '--http', new URL(node.url).host, '--data', node.directory]
-  const command = [process.execPath, compiled('src/main.js'), ...flags]
+  const command = [process.execPath, built('src/main.js'), ...flags]
   const terminal = spawnForTest('python3', ['-c', onTerminal, ...command], { stdio: ['pipe', 'ignore', 'inherit'] })
   await node.ready()
   terminal.stdin?.end()

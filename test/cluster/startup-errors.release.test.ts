@@ -13,7 +13,7 @@ import { defaultLimits } from '../../src/lockfsm/state/state.ts'
 import { BootstrapFile } from '../../src/storage/bootstrap-store.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { holdfast } from '../support/processes/command-line.ts'
-import { compiled } from '../support/compiled.ts'
+import { built } from '../support/checkout.ts'
 import { call, callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ClusterNode, freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
@@ -70,7 +70,7 @@ t.test(
 t.test('the last log line of a node reaches a slow reader', async (t) => {
   // The pipe is full when the node ends, and is read a moment later.
   const script = `{ head -c 65536 /dev/zero; exec "$@"; } 2>&1 >&1 | { sleep 0.5; tr -d '\\0'; }`
-  const asked = ['-c', script, 'bash', process.execPath, compiled('src/main.js'), '--id', 'n1']
+  const asked = ['-c', script, 'bash', process.execPath, built('src/main.js'), '--id', 'n1']
   const { stdout } = await promisify(execFile)('bash', asked)
   t.match(stdout, /^holdfast: config: --members .* is missing/)
 })

@@ -3,7 +3,7 @@
 import { availableParallelism } from 'node:os'
 import t from 'tap'
 import { RunningProcess } from '../support/processes/command-line.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 
@@ -12,7 +12,7 @@ const burn = `for (const end = Date.now() + ${loadMs}; Date.now() < end; );`
 
 t.test('clients on a starved CPU keep renewing, and lose no lock', async (t) => {
   const { url } = (await ProcessCluster.start(t, 1)).node('n1')
-  const args = [compiled('test/support/processes/busy-clients.js'), url, '8', String(loadMs)]
+  const args = [fromRoot('test/support/processes/busy-clients.ts'), url, '8', String(loadMs)]
   const clients = [1, 2, 3].map(() => new RunningProcess(spawnForTest(process.execPath, args)))
   const burners = Array.from({ length: 3 * availableParallelism() }, () => spawnForTest(process.execPath, ['-e', burn]))
   t.teardown(() => burners.forEach((burner) => burner.kill('SIGKILL')))

@@ -2,14 +2,14 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import t from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import type { HttpResponse } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 
 const cluster = await ProcessCluster.start(t, 3)
-const holderProgram = compiled('test/support/processes/session-holder.js')
+const holderProgram = fromRoot('test/support/processes/session-holder.ts')
 
 const acquire = (node: ClusterNode, lock: string, body: object = {}): Promise<HttpResponse> =>
   callCluster(lockUrl(node.url, lock, 'acquire'), { body: { ttlMs: 600_000, ...body } })

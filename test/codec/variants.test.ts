@@ -9,7 +9,7 @@ import { asNodeId, asProcessEpoch } from '../../src/base/ids.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
 import type { LinkFrame } from '../../src/codec/frame.ts'
 import { cancellations, grantEndReasons } from '../../src/base/enums.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { commands, frames, records } from './variants.ts'
 
 const commandId = { node: asNodeId('n1'), epoch: asProcessEpoch(1), number: 1 }

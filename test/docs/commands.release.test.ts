@@ -13,7 +13,7 @@ import { spawnForTest, whenTestIsGone } from '../support/processes/end-with-test
 import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePortRange, until } from '../support/processes/process-cluster.ts'
 import { developerBlocks, needsDatabase, pathWithCli, writeProgram } from '../support/docs/pages.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import type { Block } from '../support/docs/pages.ts'
 
 // There are many programs, and the machine may be busy.

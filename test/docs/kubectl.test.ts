@@ -3,7 +3,7 @@ import t from 'tap'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { blocksOf } from '../support/docs/pages.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 const commands = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.md'))

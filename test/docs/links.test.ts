@@ -3,7 +3,7 @@ import t from 'tap'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { deadLinks } from '../support/docs/links.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 const folders = ['', 'docs', 'src', 'test', 'bench', 'examples']
 const pages = folders.flatMap((directory) =>

@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { whenTestIsGone } from '../support/processes/end-with-test.ts'
 import { freePortRange } from '../support/processes/process-cluster.ts'
 import { pathWithCli } from '../support/docs/pages.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 t.setTimeout(600_000)
 

@@ -8,7 +8,7 @@ import type { Test } from 'tap'
 import { build } from '../go/go.ts'
 import { compile, quickStart } from '../java/java.ts'
 import { interpreter, pythonEnvironment } from '../python/python.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { workDirectory } from './ledger.ts'
 import { recipe, transaction, withSettings } from './recipes.ts'
 

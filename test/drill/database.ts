@@ -6,7 +6,7 @@ import pg from 'pg'
 import type { Test } from 'tap'
 import { postgresGuardSql } from '../../src/guard/index.ts'
 import type { PostgresServer } from '../guards-real/postgres-server.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import type { Ledger } from './ledger.ts'
 import { transaction } from './recipes.ts'
 

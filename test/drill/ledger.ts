@@ -11,7 +11,7 @@
 // if the guard has rejected its token.
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { until } from '../support/processes/process-cluster.ts'
 
 export const workDirectory = join(root, 'test/drill/work')

@@ -1,7 +1,7 @@
 // Extracts the recipes from the manual.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { deploymentGuide, transactionGuide } from '../support/docs/pages.ts'
 
 interface Place {

@@ -1,7 +1,7 @@
 // Runs an example as `npm run example` does, but without building first.
 import type { Test } from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 type Environment = Readonly<Record<string, string>>
 

@@ -3,11 +3,11 @@ import t from 'tap'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { startExploration } from './walk.ts'
 import { smallest } from './models.ts'
 
-const main = compiled('test/explore/main.js')
+const main = fromRoot('test/explore/main.ts')
 
 interface Command {
   readonly child: ChildProcess

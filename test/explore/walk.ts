@@ -1,7 +1,7 @@
 // Runs an exploration in a child process, and reports its result or the reason why the process died.
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import type { Report } from './search.ts'
 import type { ExplorationRequest, ProgressMessage } from './walker.ts'
 
@@ -12,7 +12,7 @@ export interface Exploration {
 }
 
 export function startExploration(request: ExplorationRequest, onProgress: (soFar: Report) => void): Exploration {
-  const walker = fork(compiled('test/explore/walker.js'))
+  const walker = fork(fromRoot('test/explore/walker.ts'))
   const report = new Promise<Report>((resolve, reject) => {
     let last: ProgressMessage | null = null
     walker.on('message', (word: ProgressMessage) => {

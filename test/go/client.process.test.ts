@@ -4,7 +4,7 @@ import { runConnectionCases, shortSelection } from '../conformance/external/conn
 import { runMatrix, startTestbed } from '../conformance/external/driver.ts'
 import type { Plan } from '../conformance/external/driver.ts'
 import { startSecureNode } from '../python/secure-node.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { buildAdapter, editedFiles, run } from './go.ts'
 import { mutants } from './mutants.ts'
 

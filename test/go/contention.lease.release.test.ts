@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { interpreter, pythonEnvironment } from '../python/python.ts'
-import { compiled, root } from '../support/compiled.ts'
+import { built, root } from '../support/checkout.ts'
 import { holdfast, RunningProcess } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call } from '../support/processes/http-client.ts'
@@ -18,7 +18,7 @@ t.setTimeout(900_000)
 const nodeProgram = `
 import { appendFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
-import { LockClient } from '${pathToFileURL(compiled('src/client/index.js')).href}'
+import { LockClient } from '${pathToFileURL(built('src/client/index.js')).href}'
 const client = new LockClient()
 for (;;)
   await client.withLock('billing/ledger', async ({ token }) => {

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import type { Test } from 'tap'
 import { byFile, edited } from '../mutants/mutant.ts'
 import type { Edit } from '../mutants/mutant.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 export const moduleDirectory = join(root, 'clients/go')

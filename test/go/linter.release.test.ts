@@ -1,7 +1,7 @@
 // Runs golangci-lint on the Go client. Compiling it takes minutes, so CI runs only Go's own linters.
 import { join } from 'node:path'
 import t from 'tap'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { moduleDirectory, run, withoutRaceDetector } from './go.ts'
 

@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, syml
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { fileTokens, guardedRead, guardedReplace } from '../../src/guard/index.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { keepsHighestTokens } from './tokens-conformance.ts'
@@ -77,7 +77,7 @@ t.test('a write that fails leaves no attempt behind, and throws the error of the
 
 t.test('if many processes write at once, with pauses and kills, none writes after a higher token', async (t) => {
   const path = join(temporaryDirectory(t), 'file')
-  const writer = compiled('test/guard/file-writer.js')
+  const writer = fromRoot('test/guard/file-writer.ts')
   const writers = Array.from({ length: 4 }, () => {
     const child = spawnForTest(process.execPath, [writer, path], { stdio: ['pipe', 'pipe', 'inherit'] })
     t.teardown(() => child.kill('SIGKILL'))

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { postgresGuardSql } from '../../src/guard/index.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 const sql = readFileSync(join(root, 'guards/postgres.sql'), 'utf8')
 

@@ -1,7 +1,7 @@
 // Reads the guards' files, and the recipes on the pages of docs/guides/fencing, so that tests run what users copy.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { printedCode } from '../support/docs/printed.ts'
 
 type Store = 'mysql' | 'redis' | 'mongodb' | 's3'

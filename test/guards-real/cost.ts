@@ -1,5 +1,5 @@
 // Measures the guards' overhead by alternating guarded and unguarded writes, one at a time, over loopback. Prints
-// medians in microseconds, and their ratios to the first variant. Run it by hand: node build/test/guards-real/cost.js
+// medians in microseconds, and their ratios to the first variant. Run it by hand: node test/guards-real/cost.ts
 import t from 'tap'
 import { open, rename } from 'node:fs/promises'
 import { dirname, join } from 'node:path'

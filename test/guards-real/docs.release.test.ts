@@ -7,12 +7,12 @@ import { promisify } from 'node:util'
 import { guardKey, hashTag } from '../../src/guard/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 import { developerBlocks, needsDatabase, writeProgram } from '../support/docs/pages.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { startPostgres } from './postgres-server.ts'
 import { startRedis } from './redis-server.ts'
 
 t.test('the documented programs write to PostgreSQL and Redis through the guards', async (t) => {
-  const programs = mkdtempSync(join(compiled(''), 'docs-guards-'))
+  const programs = mkdtempSync(join(fromRoot(''), 'docs-guards-'))
   t.teardown(() => rmSync(programs, { recursive: true }))
   await using cluster = await TestCluster.start({ nodes: 1 })
   const postgresServer = await startPostgres(t)

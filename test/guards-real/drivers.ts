@@ -1,7 +1,7 @@
 // Locates the drivers and servers that the `guards` suite installs into the cache. The manifests are in `drivers`.
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 const cache = join(root, 'node_modules/.cache')
 

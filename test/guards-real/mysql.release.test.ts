@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { quickStart, run } from '../java/java.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { javaDriversClassPath, pythonWithDrivers } from './drivers.ts'
 import { assertGuards, checkMysqlGuard } from './mysql-checks.ts'

@@ -11,7 +11,7 @@ import {
   installPostgresGuard,
 } from '../../src/guard/index.ts'
 import { releases } from '../released/builds.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { startMysql } from './mysql-server.ts'
 import { startPostgres } from './postgres-server.ts'
 import { extractGuards, hasMysqlAndNfs, recordedToken as token } from './recordings.ts'

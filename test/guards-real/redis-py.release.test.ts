@@ -2,7 +2,7 @@
 import t from 'tap'
 import { guardedCommands, hashTag } from '../../src/guard/index.ts'
 import { run } from '../java/java.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { recipeCode } from './copied-code.ts'
 import { pythonWithDrivers } from './drivers.ts'
 import { startRedis, unusualNames } from './redis-server.ts'

@@ -1,7 +1,7 @@
 // Hands a test the statements of a store's page in their order, so that the test fails if it leaves one out.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { sectionOf } from '../support/docs/pages.ts'
 
 const blockOrSpan = /^```\w*\n(.*?)^```$|`([^`\n]+)`/gms

@@ -3,7 +3,7 @@ import t from 'tap'
 import { join } from 'node:path'
 import { TestCluster } from '../../src/testing/index.ts'
 import { compile, quickStart, readProgram, run } from '../java/java.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { startPostgres } from './postgres-server.ts'
 
 t.setTimeout(300_000)

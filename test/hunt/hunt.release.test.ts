@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { compiled, root } from '../support/compiled.ts'
+import { fromRoot, root } from '../support/checkout.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { hunt } from './hunt.ts'
 import type { Search } from './hunt.ts'
@@ -108,12 +108,12 @@ t.test('the printed command repeats a later seed of the simulator, with the same
   const { failure } = await runTurn(turn, hourMs, never)
   t.equal(failure?.repeat, 'npm run sim -- --calls --seed 47')
   // npm would first compile, beside other tests.
-  const args = [compiled('test/sim/main.js'), ...`${failure?.repeat} --quiet`.split(' ').slice(4)]
+  const args = [fromRoot('test/sim/main.ts'), ...`${failure?.repeat} --quiet`.split(' ').slice(4)]
   t.equal(spawnSync(process.execPath, args, { encoding: 'utf8' }).stdout, `${failure?.reason}\n`)
 })
 
 t.test('Ctrl-C ends the command with its summary and the exit code 130', async (t) => {
-  const args = [compiled('test/hunt/main.js'), '--only', 'sim', 'chaos', '--minutes', '3', '--jobs', '1']
+  const args = [fromRoot('test/hunt/main.ts'), '--only', 'sim', 'chaos', '--minutes', '3', '--jobs', '1']
   const child = spawnForTest(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   let output = ''
   child.stdout.on('data', (chunk: Buffer) => (output += String(chunk))).once('data', () => child.kill('SIGINT'))

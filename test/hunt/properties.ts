@@ -1,6 +1,6 @@
 // The search that runs the property tests with fresh seeds and their full run counts, one file in each turn.
 import { importsOf, read, sourcesIn } from '../repo/sources.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import type { Search } from './hunt.ts'
 
 const propertyCall = /\b(fc\.(assert|sample)|checkProperty)\(/
@@ -38,7 +38,7 @@ export function propertySearch(all: readonly string[], isInstalled: Readonly<Rec
       const file = files[(first + turns++) % files.length] ?? ''
       const pattern = mentions(testCodeOf(file).slice(1), propertyCall) ? null : titlePattern(read(file))
       return {
-        args: [compiled(file.replace(/\.ts$/, '.js'))],
+        args: [fromRoot(file)],
         env: { PROPERTY_SEED: `${seed}`, TEST_RUNS: '', TAP_TIMEOUT: '0', ...(pattern && { TAP_GREP: pattern }) },
         failureLine: /^\s*not ok /,
         hangMs: 300_000,

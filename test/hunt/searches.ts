@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { whyNoNamespaces } from '../chaos/sandbox.ts'
 import { models } from '../explore/models.ts'
 import { postgresProgram } from '../guards-real/programs.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import type { Search } from './hunt.ts'
 import { propertyFiles, propertySearch } from './properties.ts'
 
@@ -45,7 +45,7 @@ export function simulatorSearch(name: string, flags: readonly string[]): Search 
     unit: 'seeds',
     weight: weights[name] ?? 1,
     next: (from) => ({
-      args: [compiled('test/sim/main.js'), ...flags, '--jobs', '1', '--from', `${from}`, '--seeds', '1000000'],
+      args: [fromRoot('test/sim/main.ts'), ...flags, '--jobs', '1', '--from', `${from}`, '--seeds', '1000000'],
       passLine: /^seed \d+: /,
       hangMs: 180_000,
       repeat: (position) => ['npm run sim --', ...flags, '--seed', from + position].join(' '),
@@ -61,7 +61,7 @@ function explorerSearch(): Search {
     next(seed, sliceMs) {
       const flags = ['--only', names[seed % names.length] ?? '', '--seed', `${seed}`]
       return {
-        args: [compiled('test/explore/main.js'), ...flags, '--seconds', `${Math.ceil(sliceMs / 4000)}`],
+        args: [fromRoot('test/explore/main.ts'), ...flags, '--seconds', `${Math.ceil(sliceMs / 4000)}`],
         failureLine: /BROKEN$/,
         hangMs: 180_000,
         repeat: () => `npm test -- explore ${flags.join(' ')}`,
@@ -86,7 +86,7 @@ function chaosSearch(huntMinutes: number): Search {
       const minutes = Math.max(chaosMinutesMin, Math.floor(sliceMs / 60_000))
       const flags = ['--minutes', `${minutes}`, '--seed', `${seed}`]
       return {
-        args: [compiled('test/chaos/main.js'), ...flags],
+        args: [fromRoot('test/chaos/main.ts'), ...flags],
         failureLine: /^ +BREACH: /,
         hangMs: (2 * minutes + 3) * 60_000,
         repeat: () => `npm test -- chaos ${flags.join(' ')}`,

@@ -4,7 +4,7 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { whenTestIsGone } from '../support/processes/end-with-test.ts'
 
 /** A Node.js process that checks one case, or an endless series of cases. */

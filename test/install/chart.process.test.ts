@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { parseAccessFile } from '../../src/access/access-file.ts'
 import { hashKey } from '../../src/access/access-keys.ts'
 import { ownRelease } from '../../src/base/version.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { directory, existing, objectsOf, podOf, run, template } from './chart.ts'
 
 t.test('the chart is valid, and has the version of this release', async (t) => {

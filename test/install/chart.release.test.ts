@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { ownRelease } from '../../src/base/version.ts'
 import { readConfig } from '../../src/server/config.ts'
 import { testRules } from '../monitoring/rule-tests.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { directory, existing, objectsOf, podOf, run, template } from './chart.ts'
 
 t.test('the release command packages the chart', async (t) => {

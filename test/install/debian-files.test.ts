@@ -9,7 +9,7 @@ import { readConfig } from '../../src/server/config.ts'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { options } from '../../src/server/flags.ts'
 import { deadLinks, pagesIn } from '../support/docs/links.ts'
-import { build, root } from '../support/compiled.ts'
+import { build, root } from '../support/checkout.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 build()

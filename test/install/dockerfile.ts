@@ -1,7 +1,7 @@
 // The settings that the Dockerfile gives the image, for the tests that run the program without building that image.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 const dockerfile = readFileSync(join(root, 'Dockerfile'), 'utf8')
 const instructions = (name: string): string[] => dockerfile.match(new RegExp(`(?<=^${name} ).*`, 'gm')) ?? []

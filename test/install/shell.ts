@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { until } from '../support/processes/process-cluster.ts'
 
 /** The tools that the `debian` and `deploy` suites install. */

@@ -3,7 +3,7 @@ import t from 'tap'
 import { runConnectionCases } from '../conformance/external/connections/driver.ts'
 import { runMatrix, startTestbed } from '../conformance/external/driver.ts'
 import type { Plan } from '../conformance/external/driver.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { adapter, copyClient, run } from './java.ts'
 

@@ -1,6 +1,6 @@
 // Runs the manual's port of Curator's group membership and leader selector, with a real node.
 import t from 'tap'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { printedCode } from '../support/docs/printed.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { compile, quickStart, readProgram, run } from './java.ts'

@@ -1,7 +1,7 @@
 // Checks that the Java client keeps its waiters and locks if it is short of memory or threads, and leaves a frozen node.
 import t from 'tap'
 import { setTimeout } from 'node:timers/promises'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { startDistantLink } from './distant-link.ts'
 import { compile, quickStart, readProgram, run, startProgram } from './java.ts'

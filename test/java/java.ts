@@ -5,7 +5,7 @@ import { basename, delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import type { Test } from 'tap'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 

@@ -5,7 +5,7 @@ import { deepStrictEqual, ok } from 'node:assert'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import t from 'tap'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { fc } from '../support/fast-check.ts'
 import { runCount } from '../support/run-count.ts'
 import { anyPlan, backoffsPlan, fullPlan } from './large-table-plans.ts'
@@ -19,7 +19,7 @@ const slackSteps = 64
 
 // V8 omits a function from its report if it ran only as optimized code, so the optimizing compilers are turned off. The
 // empty environment keeps the coverage recorder of the test run away from the counters.
-const counter = fork(compiled('test/lockfsm/step-counter.js'), {
+const counter = fork(fromRoot('test/lockfsm/step-counter.ts'), {
   execArgv: ['--max-opt=1'],
   env: {},
   serialization: 'advanced',

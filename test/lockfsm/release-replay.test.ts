@@ -10,7 +10,7 @@ import { asClusterTime, asClusterVersion, asTerm } from '../../src/base/ids.ts'
 import { apply } from '../../src/lockfsm/apply.ts'
 import { toRecords } from '../support/lockfsm/records.ts'
 import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 /** `events` is a hash of the events of all entries. */
 const histories = [

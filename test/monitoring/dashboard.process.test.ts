@@ -3,7 +3,7 @@
 import t from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { promtool } from './rule-tests.ts'
 
 interface Panel {

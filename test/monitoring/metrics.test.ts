@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { scrapeProcess } from '../docs/reference/metrics.ts'
 import { acquire, eventually, get, lockPath, post } from '../support/http/calling.ts'
 import { startOneMember } from '../support/http/one-member.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 const directory = join(root, 'docs/monitoring')
 

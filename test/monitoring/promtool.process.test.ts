@@ -2,7 +2,7 @@
 import t from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { healthySeries, promtool } from './rule-tests.ts'
 
 const alertsFile = join(root, 'docs/monitoring/alerts.yml')

@@ -1,7 +1,7 @@
 // Repeats the cases of alerts.test.yml in a Prometheus that also scrapes a healthy cluster.
 import t from 'tap'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { testRules } from './rule-tests.ts'
 import type { Clusters } from './rule-tests.ts'
 

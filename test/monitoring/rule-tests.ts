@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 /** The labels that identify a cluster. */
 type Cluster = { readonly job: string; readonly namespace?: string }

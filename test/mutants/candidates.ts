@@ -1,7 +1,7 @@
 // Lists the test files that may catch a mutant. Paths are those of source files, relative to the repository.
 import { existsSync, readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import type { Mutant } from './mutant.ts'
 
 /** Directories of simulated cluster tests, which may catch any mutant of `src`. */

@@ -1,24 +1,22 @@
-// Checks that every mutant still applies to the compiled code, and that all numbered bugs of other systems are covered.
+// Checks that every mutant still applies to the source, and that all numbered bugs of other systems are covered.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { build, root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { filesNamed } from './candidates.ts'
 import { mutants, parseMutants } from './catalog.ts'
-import { byFile, compiledPath, edited } from './mutant.ts'
+import { byFile, edited } from './mutant.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import type { Edit } from './mutant.ts'
 
 const readme = readFileSync(join(root, 'test/mutants/README.md'), 'utf8')
 
-build()
-
-t.test('every edit of a mutant matches the compiled code exactly once and changes it', async (t) => {
+t.test('every edit of a mutant matches the source exactly once and changes it', async (t) => {
   const unfit: string[] = []
   for (const { name, edits } of mutants) {
     for (const [file, ofFile] of byFile(edits)) {
-      const text = readFileSync(join(root, compiledPath(file)), 'utf8')
+      const text = readFileSync(join(root, file), 'utf8')
       try {
         if (edited(text, ofFile) === text) unfit.push(`${name}: nothing is changed`)
       } catch (error) {
@@ -40,8 +38,8 @@ t.test('no mutant is caught merely because of a syntax error or an undefined nam
   for (const { name, edits } of mutants) {
     for (const [file, ofFile] of byFile(edits)) {
       if (!/\.(ts|mjs)$/.test(file)) continue
-      const text = edited(readFileSync(join(root, compiledPath(file)), 'utf8'), ofFile)
-      writeFileSync(join(directory, `${`${name} ${file}`.replaceAll(/\W/g, '-')}.mjs`), text)
+      const text = edited(readFileSync(join(root, file), 'utf8'), ofFile)
+      writeFileSync(join(directory, `${`${name} ${file}`.replaceAll(/\W/g, '-')}.mts`), text)
     }
   }
   const linter = join(root, 'node_modules/.bin/oxlint')
@@ -59,7 +57,7 @@ t.test('an edit that matches twice or not at all is rejected', async (t) => {
   const edit = { file: 'src/x.ts', find: 'a', put: '$&' }
   t.equal(edited('bab', [edit]), 'b$&b', 'the replacement is plain text, not a pattern')
   t.throws(() => edited('aba', [edit]), { message: /src\/x\.ts contains 2 times: a\n.* exactly once/ })
-  t.throws(() => edited('b', [edit]), { message: /src\/x\.ts contains 0 times: a\n.* from build\/src\/x\.js/ })
+  t.throws(() => edited('b', [edit]), { message: /src\/x\.ts contains 0 times: a\nCopy the text/ })
 })
 
 t.test('every numbered bug of other systems has a mutant, or the README says why not', async (t) => {

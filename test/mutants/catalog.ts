@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { assert } from '../../src/base/assert.ts'
 import type { SearchName } from '../sim/timed/searches.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import type { Edit, Mutant } from './mutant.ts'
 
 const directory = join(root, 'test/mutants/catalog')

@@ -2,7 +2,7 @@
 // catches it. `npm test -- mutants --update` generates the file.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { mutants } from './catalog.ts'
 
 export interface TestSelection {

@@ -1,6 +1,6 @@
 // What the test runner (scripts/test) knows about a test file: its tier, its phase and the programs that it needs.
 import { pathToFileURL } from 'node:url'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 interface Need {
   obstacle(): string | null

@@ -20,7 +20,7 @@
 import { availableParallelism } from 'node:os'
 import { checkFlag, readFlags } from '../support/commands/flags.ts'
 import { whenInterrupted } from '../support/commands/interrupted.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { Baselines } from './baselines.ts'
 import { BuildCopy } from './build-copy.ts'
 import { mutants } from './catalog.ts'

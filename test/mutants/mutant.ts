@@ -1,13 +1,13 @@
 // A mutant is Holdfast with one deliberate bug: one that Holdfast or another system had, or one that a design rule
-// prevents. It is a list of text edits to the compiled code, so it needs no compilation. An edit that does not match its
+// prevents. It is a list of text edits to the source, which need not pass the type check. An edit that does not match its
 // file exactly once is an error; it is never skipped.
 import { assert } from '../../src/base/assert.ts'
 import type { SearchName } from '../sim/timed/searches.ts'
 
 export interface Edit {
-  /** A path in the repository. The edit of a TypeScript file applies to its compiled text. */
+  /** A path in the repository. */
   readonly file: string
-  /** Must occur exactly once in that text. */
+  /** Must occur exactly once in that file. */
   readonly find: string
   readonly put: string
 }
@@ -37,27 +37,21 @@ export interface Mutant {
   readonly whyMissed?: string
 }
 
-/** The file that runs: the compiled one for TypeScript, and any other file itself. */
-export function compiledPath(file: string): string {
-  return file.endsWith('.ts') ? `build/${file.replace(/\.ts$/, '.js')}` : file
-}
-
 /** Applies the edits to the text. Throws if one does not match. */
 export function edited(text: string, edits: readonly Edit[]): string {
   let result = text
   for (const { file, find, put } of edits) {
     const count = text.split(find).length - 1
-    assert(count === 1, `${file} contains ${count} times: ${find}\n${mismatchAdvice(file, count)}`)
+    assert(count === 1, `${file} contains ${count} times: ${find}\n${mismatchAdvice(count)}`)
     // Pass a function, because `$` is special in replacement strings.
     result = result.replace(find, () => put)
   }
   return result
 }
 
-function mismatchAdvice(file: string, count: number): string {
+function mismatchAdvice(count: number): string {
   if (count > 1) return 'An edit must match exactly once. Add the lines around it.'
-  if (compiledPath(file) === file) return 'Copy the text from that file again, with its indentation.'
-  return `An edit applies to the compiled text, which has semicolons and no types. Copy it from ${compiledPath(file)}.`
+  return 'Copy the text from that file again, with its indentation.'
 }
 
 /** The edits of a mutant, grouped by file. */

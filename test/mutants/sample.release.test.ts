@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { assert } from '../../src/base/assert.ts'
-import { build, root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { Baselines } from './baselines.ts'
 import { BuildCopy } from './build-copy.ts'
 import { mutants } from './catalog.ts'
@@ -13,7 +13,6 @@ import { problems, row } from './table.ts'
 import { runTest } from './test-process.ts'
 import { tryMutant } from './trial.ts'
 
-build()
 const copy = new BuildCopy()
 const baselines = new Baselines()
 t.teardown(() => {
@@ -52,7 +51,7 @@ t.test('a test that also fails without the mutant does not catch it', async (t) 
   t.same([...checked], ['a test', null], 'the whole file is tried after the title')
 })
 
-t.test('a mutant reaches the bundles and files that are not compiled, and only in the copy', async (t) => {
+t.test('a mutant reaches the bundles and the other clients, and only in the copy', async (t) => {
   const cli = mutantOf('bc8f652b')
   const python = mutantOf('2ba5e367')
   const paths = ['build/bundled/cli/start.js', 'clients/python/src/holdfast/_transport.py']
@@ -78,7 +77,7 @@ t.test('a mutant reaches the code that the renewal thread runs', async (t) => {
 t.test('a process that hangs is killed, and the test that hung is named', async (t) => {
   const started = join(copy.root, 'started')
   const program = `import fs from 'node:fs'; fs.writeSync(1, '# Subtest: loop\\n'); fs.writeFileSync('started', ''); for (;;);`
-  writeFileSync(join(copy.root, 'build/test/loop.test.js'), program)
+  writeFileSync(join(copy.root, 'test/loop.test.ts'), program)
   const result = await runTest(copy.root, { file: 'test/loop.test.ts', title: null }, () => existsSync(started))
   t.same([result.kind, result.title], ['hung', 'loop'])
 })

@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import type { SearchName } from '../sim/timed/searches.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { BuildCopy } from './build-copy.ts'
 import type { Mutant } from './mutant.ts'
 import type { SearchResult } from './search-process.ts'
@@ -88,7 +88,7 @@ async function runSearch(
   search: SearchName,
   { from, seconds }: SearchLimits,
 ): Promise<SearchResult> {
-  const args = ['build/test/mutants/search-process.js', search, `${from}`, `${seconds}`]
+  const args = ['test/mutants/search-process.ts', search, `${from}`, `${seconds}`]
   const env = { ...process.env, NODE_EXTRA_CA_CERTS: undefined }
   const timeout = Math.ceil(120 + 10 * seconds) * 1000
   const running = promisify(execFile)(process.execPath, args, { cwd: directory, env, timeout, killSignal: 'SIGKILL' })

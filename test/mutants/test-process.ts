@@ -2,10 +2,10 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { TestSelection } from './catchers.ts'
 import { groupOf } from './groups.ts'
-import { compiledPath } from './mutant.ts'
 
 /** Silence is counted in ticks of a timer, so that a stall of the whole machine counts as a single tick. */
 const tickMs = 100
@@ -28,15 +28,11 @@ export async function runTest(
   isHung: (silentMs: number) => boolean,
   env: NodeJS.ProcessEnv = {},
 ): Promise<TestResult> {
-  const child = spawn(
-    process.execPath,
-    [...v8Flags, '--import=./scripts/test/exact-patterns.mjs', compiledPath(test.file)],
-    {
-      cwd: directory,
-      env: { ...environmentFor(test), ...env },
-      stdio: ['ignore', 'pipe', 'ignore'],
-    },
-  )
+  const child = spawn(process.execPath, [...v8Flags, '--import=./scripts/test/exact-patterns.mjs', test.file], {
+    cwd: directory,
+    env: { ...environmentFor(test), NODE_COMPILE_CACHE: join(directory, '.compile-cache'), ...env },
+    stdio: ['ignore', 'pipe', 'ignore'],
+  })
   const kill = (): void => {
     child.kill('SIGKILL')
     // A process that the test has left behind would keep the pipe open.

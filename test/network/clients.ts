@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { pythonAdapter } from '../conformance/external/adapters.ts'
 import { run, withoutRaceDetector } from '../go/go.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import type { ClientName } from './plan.ts'
 
@@ -11,7 +11,7 @@ export type Command = readonly string[]
 
 /** `checkout` is a built copy of the repository, from which the client comes. */
 export async function prepareClient(t: Test, client: ClientName, checkout: string): Promise<Command> {
-  const adapter = (name: string): string => compiled(`test/conformance/external/connections/${name}-adapter.js`)
+  const adapter = (name: string): string => fromRoot(`test/conformance/external/connections/${name}-adapter.ts`)
   switch (client) {
     case 'node':
       return [process.execPath, adapter('node'), join(checkout, 'build/bundled/lib/client.mjs')]

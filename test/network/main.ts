@@ -1,7 +1,7 @@
 // `npm test -- network --minutes N` plays fresh seeds until that time has passed, and `--seed N` plays one again.
 // README.md describes the histories and the other flags.
 import { runInSandbox, whyNoNamespaces } from '../chaos/sandbox.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 
 const obstacle = whyNoNamespaces()
 if (obstacle !== null) {
@@ -11,5 +11,5 @@ if (obstacle !== null) {
 
 const interrupt = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => interrupt.abort())
-const search = [compiled('test/network/search.js'), ...process.argv.slice(2)]
+const search = [fromRoot('test/network/search.ts'), ...process.argv.slice(2)]
 process.exitCode = await runInSandbox(search, { hasNamespaces: true, signal: interrupt.signal })

@@ -2,7 +2,7 @@
 import { randomInt } from 'node:crypto'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { clientNames } from './plan.ts'
 import type { ClientName } from './plan.ts'
 

@@ -1,12 +1,12 @@
 // The seed of the network histories that the release tier plays.
 import t from 'tap'
 import { inNamespaces, whyNoNamespaces } from '../chaos/sandbox.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 
 const timeout = 900_000
 t.setTimeout(timeout)
 
-const [program = '', ...args] = inNamespaces([compiled('test/network/search.js'), '--seed', '1'])
+const [program = '', ...args] = inNamespaces([fromRoot('test/network/search.ts'), '--seed', '1'])
 const obstacle = whyNoNamespaces()
 const skip = obstacle === null ? false : `it needs Linux namespaces and nftables: ${obstacle}`
 

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import t from 'tap'
 import { deadLinks, pagesIn } from '../support/docs/links.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { clientTarball, createProject, fullTarball } from './projects.ts'
 
 t.test('the tarball includes all exports, commands and types', async (t) => {

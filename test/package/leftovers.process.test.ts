@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { createProject } from './projects.ts'
 

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import t from 'tap'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { clientTarball, createProject, fullTarball } from './projects.ts'
 
 /** Runs the command on a machine whose only programs are in `cwd`. */

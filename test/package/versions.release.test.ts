@@ -1,7 +1,7 @@
 // Tests the package, its client and a cluster on each supported version of Node.js.
 import { join } from 'node:path'
 import t from 'tap'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { createProject, fullTarball } from './projects.ts'
 
 for (const major of [20, 22, 24, 26])

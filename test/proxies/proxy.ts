@@ -11,7 +11,7 @@ import { ServerProcess } from '../support/processes/server-process.ts'
 import { freePort } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { authority, certificate } from '../support/tls/test-certificates.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 export type ProxyName = 'haproxy' | 'nginx'
 

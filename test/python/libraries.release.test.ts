@@ -1,7 +1,7 @@
 // Runs the Python client's tests of reconnection and exit under the libraries that patch threads, sockets or TLS.
 import t from 'tap'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { testExit, testExitOfAsyncio } from './exit-cases.ts'
 import { checkModulesAfter } from './pytest.ts'

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { readdirSync } from 'node:fs'
 import { extname, join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { packageTools, wheel } from './package-tools.ts'
 import { packageDirectory } from './python.ts'
 

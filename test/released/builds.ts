@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { join } from 'node:path'
 import type * as Client from '../../src/client/index.ts'
 import { newestClusterVersion, oldestServedVersion } from '../../src/lockfsm/state/version.ts'
-import { build as compileCurrent, root } from '../support/compiled.ts'
+import { build as compileCurrent, root } from '../support/checkout.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 
 const history = [
@@ -86,7 +86,7 @@ export function versionAfterOpening(release: Build): number {
   return Math.max(release.clusterVersion, oldestServedVersion)
 }
 
-export const recordCommand = 'npm run build && node build/test/released/record.js'
+export const recordCommand = 'node test/released/record.ts'
 
 /** The path of a file that record.ts writes for a release. */
 export function recordingOf({ version }: Build, file: string): string {

@@ -2,7 +2,7 @@
 // as `route post /v1/sessions`. Only the entry points of the current build are assumed to stay at their paths.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { fileOf, readJson, startScript } from './builds.ts'
 import type { Build } from './builds.ts'
@@ -85,7 +85,7 @@ async function exportNames(build: Build): Promise<readonly string[]> {
 }
 
 export async function commandNames(build: Build): Promise<readonly string[]> {
-  const script = compiled('test/released/list-commands.js')
+  const script = fromRoot('test/released/list-commands.ts')
   const { code, out, err } = await startScript([script, fileOf(build, 'cli/main.js')]).exit
   if (code !== 0) throw new Error(`cannot list the commands of ${build.version}: ${err}`)
   return out.split('\n')

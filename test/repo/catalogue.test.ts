@@ -3,7 +3,7 @@
 import t from 'tap'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { faultKinds } from '../sim/scenario/fault-kinds.ts'
 
 const folder = join(root, 'test')

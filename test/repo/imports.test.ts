@@ -1,5 +1,5 @@
 // The import rules: which module may import which, the order of the layers inside a module, and no cycles. Imports of
-// types count, too, which is why this reads the sources instead of the compiled files.
+// types count, too.
 import t from 'tap'
 import { importsOf, sourcesIn } from './sources.ts'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { read } from './sources.ts'
 
 interface LockedPackage {

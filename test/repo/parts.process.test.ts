@@ -1,7 +1,7 @@
 // Checks that the parts of the release tier contain every test, and that each can run on its own machine.
 import t from 'tap'
 import { join } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { read } from './sources.ts'
 
 interface Group {

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 const { groupsOf } = await import(join(root, 'scripts/test/files.mjs'))
 

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 t.test('`npx holdfast` builds a clone only while the command that npx starts is missing', async (t) => {

@@ -1,6 +1,6 @@
 // Runs Node.js in the root of the repository, without the variables of the test runner.
 import { spawnSync } from 'node:child_process'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 export function node(...args: string[]) {
   const { status, stdout, stderr } = spawnSync(process.execPath, args, {

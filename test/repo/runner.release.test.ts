@@ -3,9 +3,9 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { execFile, spawnSync } from 'node:child_process'
-import { join, relative } from 'node:path'
+import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 interface FileResult {
   readonly failed: number
@@ -100,7 +100,7 @@ t.test('a resumed run repeats only what has not passed, and its summary covers b
     const suites = [{ name: 'sound', program, args: ['0'] }, { name: 'broken', program, args: [exitCode] }]
     const options = { required: [], coverage: null, journal: openJournal(journal, { isResumed }) }
     process.exitCode = await runSuites(suites, options)`
-  const paths = [join(directory, 'journal'), relative(join(root, 'build'), join(directory, 'check.mjs'))]
+  const paths = [join(directory, 'journal'), join(directory, 'check.mjs')]
   const run = (...args: string[]) =>
     spawnSync(process.execPath, ['--input-type=module', '-e', program, ...paths, ...args], {
       cwd: root,
@@ -120,7 +120,7 @@ t.test('what several suites need is installed once, so that it is not replaced w
     const needs = [{ obstacle: () => null, install: async () => console.log('installing') }]
     const suites = ['first', 'second'].map((name) => ({ name, program: process.argv[1], needs }))
     await runSuites(suites, { required: [], coverage: null })`
-  const check = relative(join(root, 'build'), join(directory, 'check.mjs'))
+  const check = join(directory, 'check.mjs')
   const options = { cwd: root, encoding: 'utf8' } as const
   const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', program, check], options)
   t.same(stdout.match(/^installing$/gm), ['installing'])

@@ -1,10 +1,10 @@
 // Tests how scripts/setup.mjs installs packages and excludes other builds, in a checkout with one local package.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { RunningProcess } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
@@ -48,11 +48,8 @@ t.test('development and optional packages are installed although npm is told to 
   writeFileSync(join(cwd, 'package.json'), JSON.stringify(manifest))
   execFileSync('npm', ['install', '--package-lock-only', '--no-audit'], { cwd, env })
   writeFileSync(join(cwd, '.npmrc'), 'omit[]=dev\nomit[]=optional\n')
-  mkdirSync(join(cwd, 'build'))
-  writeFileSync(join(cwd, 'build/tsconfig.tsbuildinfo'), '')
   t.match(setUp({ NODE_ENV: 'production' }), { status: 0 })
   t.same(readdirSync(join(cwd, 'node_modules')), ['.package-lock.json', 'binary', 'compiler'])
-  t.notOk(existsSync(join(cwd, 'build/tsconfig.tsbuildinfo')), 'the next build compiles everything')
 })
 
 t.test('the setup names npm if it is missing, cannot be executed, or is killed', async (t) => {

@@ -12,7 +12,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 t.setTimeout(900_000)

@@ -1,7 +1,7 @@
 // Reads the source files of the repository, and the imports in them.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, posix, relative } from 'node:path'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 export function sourcesIn(directory: string): string[] {
   return readdirSync(join(root, directory), { recursive: true, withFileTypes: true })

@@ -3,7 +3,7 @@ import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { node, npmTest } from './run-node.ts'
 
 const file = 'test/raft/quorum.test.ts'

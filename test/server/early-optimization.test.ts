@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import t from 'tap'
 import { optimizationThresholds } from '../../src/server/early-optimization.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 
 const thresholds = optimizationThresholds(process.versions.v8)
 const skip = thresholds.length === 0 && 'this version of V8 keeps its defaults'
@@ -18,7 +18,7 @@ t.test('Node.js 20 to 26 optimize early, and untested versions of V8 keep their 
 })
 
 t.test('L5 a node optimizes early only after the replay, and not while its event loop is busy', { skip }, async (t) => {
-  const program = compiled('test/server/early-optimization-phases.js')
+  const program = fromRoot('test/server/early-optimization-phases.ts')
   const output = execFileSync(process.execPath, [program], { encoding: 'utf8', timeout: 60_000 })
   t.same(output.trim().split('\n'), ['replay: standard', 'calm: early', 'busy: standard', 'calm: early'])
 })

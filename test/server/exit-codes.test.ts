@@ -2,7 +2,7 @@ import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { exitCodes } from '../../src/server/exit-codes.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 t.test('every exit reason has its own exit code, which is neither 0 nor in the range of signals', (t) => {
   const codes = Object.values(exitCodes).map(({ code }) => code)

@@ -1,7 +1,7 @@
 // Evaluates cron expressions in a process that cannot start another thread, as at a container's limit of processes.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 
 const program = `
 const { execFileSync } = require('node:child_process')
@@ -24,7 +24,7 @@ import(process.argv[1]).then(async ({ CronThread }) => {
 const skip = process.platform !== 'linux' && 'prlimit needs Linux'
 
 t.test('at a thread limit, calls are answered or rejected, and the process survives', { skip }, async (t) => {
-  const args = ['-e', program, compiled('src/service/workers/cron-thread.js')]
+  const args = ['-e', program, fromRoot('src/service/workers/cron-thread.ts')]
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', timeout: 60_000 })
   t.same([status, stdout.trim().split('\n')], [0, ['answered', 'answered', 'overloaded', 'overloaded']], stderr)
 })

@@ -5,12 +5,12 @@ import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { CronThread } from '../../src/service/workers/cron-thread.ts'
 import { createLog } from '../../src/telemetry/log.ts'
-import { compiled } from '../support/compiled.ts'
+import { built } from '../support/checkout.ts'
 import { eventually, get, isProblem, post } from '../support/http/calling.ts'
 import { createNode, serve } from '../support/http/one-member.ts'
 
 const log = createLog('n1', 'silent')
-const program = compiled('bundled/node/cron-worker.js')
+const program = built('bundled/node/cron-worker.js')
 
 function threadOf(t: Test, now = (): number => 0) {
   const started: Worker[] = []

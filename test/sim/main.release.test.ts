@@ -1,6 +1,7 @@
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
-import { compiled } from '../support/compiled.ts'
+import { readFileSync } from 'node:fs'
+import { fromRoot } from '../support/checkout.ts'
 import { runSeed } from './runner/run.ts'
 import { BuildCopy } from '../mutants/build-copy.ts'
 import { mutants } from '../mutants/catalog.ts'
@@ -9,7 +10,7 @@ t.setTimeout(300_000)
 
 t.test('C18 a seed gives the same run in another process', async (t) => {
   const plan = { change: { faultsMs: 2000, members: 3, clients: 2, restores: 0 } } as const
-  const args = [compiled('test/sim/main.js'), '--seed', '9', '--plan', JSON.stringify(plan), '--quiet']
+  const args = [fromRoot('test/sim/main.ts'), '--seed', '9', '--plan', JSON.stringify(plan), '--quiet']
   const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' })
   const traceIn = /trace (\w+)$/m.exec(stdout)?.[1]
   t.equal(traceIn, runSeed(9, plan).trace)
@@ -18,7 +19,7 @@ t.test('C18 a seed gives the same run in another process', async (t) => {
 t.test('a timed search exits with 0 if it passes, 1 for a violation, and 2 for any other error', async (t) => {
   using copy = new BuildCopy()
   const run = (...args: string[]) =>
-    spawnSync(process.execPath, ['build/test/sim/main.js', ...args], { cwd: copy.root, encoding: 'utf8' })
+    spawnSync(process.execPath, ['test/sim/main.ts', ...args], { cwd: copy.root, encoding: 'utf8' })
   t.match(run('--core', '--seconds', '1'), { status: 0, stdout: /^\d+ seeds: .* 0 failed\n.*terms late/ })
   t.match(run('--seconds', '1'), { status: 0, stdout: /^(\d+ seeds of --\w+ in \d+ s, 0 failed\n)+$/ })
   t.match(run('--seconds', '200', '--seeds', '1'), { status: 0, stdout: /^(1 seeds of .* 0 failed\n){4,}$/ })
@@ -44,21 +45,23 @@ t.test('a timed search exits with 0 if it passes, 1 for a violation, and 2 for a
 t.test('a crash of the product is a violation, but a crash of the search is not', async (t) => {
   using copy = new BuildCopy()
   const runWithCrashIn = (file: string, find: string, ...args: string[]) => {
-    copy.apply([{ file, find, put: `${find} null.field;` }])
-    return spawnSync(process.execPath, ['build/test/sim/main.js', ...args], { cwd: copy.root, encoding: 'utf8' })
+    const lines = readFileSync(fromRoot(file), 'utf8').split('\n')
+    const head = lines.find((line) => line.includes(find) && line.endsWith('{')) ?? find
+    copy.apply([{ file, find: head, put: `${head} null.field;` }])
+    return spawnSync(process.execPath, ['test/sim/main.ts', ...args], { cwd: copy.root, encoding: 'utf8' })
   }
   const searches = [
-    [['--core'], 'src/raft/step.ts', 'function step(state, input) {'],
-    [['--table'], 'src/lockfsm/apply.ts', 'function apply(state, entry) {'],
-    [['--dense', '--seed', '1'], 'src/lockfsm/apply.ts', 'function apply(state, entry) {'],
+    [['--core'], 'src/raft/step.ts', 'function step('],
+    [['--table'], 'src/lockfsm/apply.ts', 'function apply('],
+    [['--dense', '--seed', '1'], 'src/lockfsm/apply.ts', 'function apply('],
   ] as const
   for (const [args, file, find] of searches)
     t.match(runWithCrashIn(file, find, ...args), { status: 1, stdout: /Cannot read properties of null/ })
   const checks = [
-    [['--core'], 'test/support/raft/evidence.ts', 'beforeStep(member, input) {'],
-    [['--calls', '--jobs', '1'], 'test/sim/calls/checks.ts', 'checkNotified(replica) {'],
-    [['--table', '--jobs', '1'], 'test/lockfsm/mirror.ts', 'follow(state) {'],
-    [['--dense', '--jobs', '1'], 'test/sim/checks/lock-checks.ts', 'committed(logged) {'],
+    [['--core'], 'test/support/raft/evidence.ts', 'beforeStep('],
+    [['--calls', '--jobs', '1'], 'test/sim/calls/checks.ts', 'checkNotified('],
+    [['--table', '--jobs', '1'], 'test/lockfsm/mirror.ts', 'follow('],
+    [['--dense', '--jobs', '1'], 'test/sim/checks/lock-checks.ts', 'committed('],
   ] as const
   for (const [args, file, find] of checks)
     t.match(runWithCrashIn(file, find, ...args), { status: 2, stderr: /the search itself failed in .*seed 1/ })
@@ -67,7 +70,7 @@ t.test('a crash of the product is a violation, but a crash of the search is not'
 t.test('a failed precondition of the harness is no violation', async (t) => {
   using copy = new BuildCopy()
   copy.apply([{ file: 'test/sim/machines/services.ts', find: 'node !== null && process !== null', put: 'false' }])
-  const args = ['build/test/sim/main.js', '--seconds', '200', '--jobs', '1']
+  const args = ['test/sim/main.ts', '--seconds', '200', '--jobs', '1']
   t.match(spawnSync(process.execPath, args, { cwd: copy.root, encoding: 'utf8' }), {
     status: 2,
     stderr: /the search itself failed in .*--dense --seed 1.*the machine is running/s,

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import t from 'tap'
 import { launch, open } from '../console/browser.ts'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 
 t.setTimeout(600_000)
 

@@ -20,11 +20,11 @@ import { recordKey } from '../../src/storage/state-record.ts'
 import { DamagedStateError } from '../../src/storage/state-store.ts'
 import type { StateStore } from '../../src/storage/state-store.ts'
 import { checkpointOf, lockTable, recordsOf, textOf } from '../node/lock-tables.ts'
-import { compiled } from '../support/compiled.ts'
+import { built } from '../support/checkout.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { checkpointOf as checkpointOfModel } from './state-builders.ts'
 
-const realWorker = pathToFileURL(compiled('bundled/node/preload-worker.js'))
+const realWorker = pathToFileURL(built('bundled/node/preload-worker.js'))
 const rules = { hashRecord, expiredKeyRanges }
 /** Enough for three chunks. */
 const recordsMin = 2100

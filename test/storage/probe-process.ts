@@ -2,7 +2,7 @@
 import { type ChildProcess, type StdioOptions } from 'node:child_process'
 import type { Test } from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { compiled } from '../support/compiled.ts'
+import { fromRoot } from '../support/checkout.ts'
 import type { ProbeResponse, ProbeRequest } from './damage-probe.ts'
 
 export type ProbeResult = ProbeResponse | { readonly kind: 'aborted'; readonly signal: string }
@@ -47,7 +47,7 @@ export class Probe {
   }
 
   #start(): ChildProcess {
-    const program = compiled('test/storage/damage-probe.js')
+    const program = fromRoot('test/storage/damage-probe.ts')
     // The messages of LevelDB when it aborts must not get into the output of the test.
     const stdio: StdioOptions = ['ignore', 'ignore', 'ignore', 'ipc']
     // A write beyond the limit must fail, not end the process with SIGXFSZ.

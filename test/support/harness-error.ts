@@ -1,7 +1,7 @@
 // Tells a bug in a search from a violation that it has found. The checks and the product report a violation by throwing, so a
 // search catches everything, but it must not blame the product for its own mistakes.
 import { pathToFileURL } from 'node:url'
-import { root } from './compiled.ts'
+import { root } from './checkout.ts'
 
 /** A search was asked for something that it cannot do. */
 export class HarnessError extends Error {}
@@ -26,5 +26,5 @@ export function rethrowHarnessError(caught: unknown, context: string): void {
 /** Returns the top-level directory of the innermost stack frame that belongs to this repository. */
 function originOf({ stack = '' }: Error): string | undefined {
   const relative = stack.replaceAll(pathToFileURL(root).href, '\0').replaceAll(root, '\0')
-  return /^ +at .*\0(?:build\/)?(src|test)\//m.exec(relative)?.[1]
+  return /^ +at .*\0(src|test)\//m.exec(relative)?.[1]
 }

@@ -1,7 +1,7 @@
 // Runs the property-based test of network partitions that the guide to testing prints.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
-import { root } from '../support/compiled.ts'
+import { root } from '../support/checkout.ts'
 import { printedCode } from '../support/docs/printed.ts'
 
 const page = 'docs/guides/testing.md'

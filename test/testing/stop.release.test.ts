@@ -1,10 +1,10 @@
 // A stopped cluster must leave no handle that keeps the process alive, and no call that hangs.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
-import { compiled } from '../support/compiled.ts'
+import { built } from '../support/checkout.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 
-const kit = compiled('src/testing/index.js')
+const kit = built('src/testing/index.js')
 
 for (const time of ['real', 'virtual'] as const) {
   t.test(`${time} time: a process ends by itself once its cluster is stopped`, async (t) => {

@@ -3,6 +3,7 @@
 // crashes (for example, out of memory) or stops reading its messages, a new one takes over all leases. If no thread can
 // be started (its file is gone, or Node.js may not create threads), the current thread renews the leases.
 import { existsSync } from 'node:fs'
+import { extname } from 'node:path'
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts'
@@ -93,7 +94,7 @@ function threadProgram(): URL | string {
   if (workerText !== null) return workerText
   // Some bundlers leave `import.meta.url` undefined.
   const here: unknown = import.meta.url
-  const file = typeof here === 'string' ? new URL('./renewal-program.js', here) : null
+  const file = typeof here === 'string' ? new URL(`./renewal-program${extname(here)}`, here) : null
   if (file !== null && existsSync(file)) return file
   throw new Error(
     'holdfast/client renews locks in a worker thread, and the file of that thread, renewal-program.js, is missing: tell your ' +

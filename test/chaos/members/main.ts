@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readFlags } from '../../support/commands/flags.ts'
 import { whenInterrupted } from '../../support/commands/interrupted.ts'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 import { runInSandbox, whyNoNamespaces } from '../sandbox.ts'
 
 const { values } = readFlags(import.meta.url, { options: { logs: { type: 'string' }, only: { type: 'string' } } })
@@ -18,7 +18,7 @@ if (obstacle === null) {
     if (stop.signal.aborted) break
     const directory = mkdtempSync(join(values.logs ?? tmpdir(), 'holdfast-members-'))
     try {
-      const program = compiled(`test/chaos/members/${scenario}.js`)
+      const program = fromRoot(`test/chaos/members/${scenario}.ts`)
       const code = await runInSandbox([program, directory], { hasNamespaces: true, signal: stop.signal })
       process.exitCode ||= code
     } finally {

@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { setTimeout as pause } from 'node:timers/promises'
 import { assert } from '../../../src/base/assert.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
-import { compiled } from '../../support/compiled.ts'
+import { built } from '../../support/checkout.ts'
 import { call, lockUrl } from '../../support/processes/http-client.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../../support/processes/process-cluster.ts'
@@ -124,7 +124,7 @@ async function migrate(nodes: readonly ClusterNode[]): Promise<boolean> {
 }
 
 function holdfast(...args: readonly string[]): string {
-  return execFileSync(process.execPath, [compiled('src/cli/main.js'), ...args], { encoding: 'utf8' }).trimEnd()
+  return execFileSync(process.execPath, [built('src/cli/main.js'), ...args], { encoding: 'utf8' }).trimEnd()
 }
 
 function peerAddressOf({ place }: ClusterNode): string {

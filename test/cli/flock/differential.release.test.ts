@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { root } from '../../support/compiled.ts'
+import { root } from '../../support/checkout.ts'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
 import { scenarios } from './scenarios.ts'
 import { Script } from './shell.ts'

@@ -8,7 +8,7 @@ import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { promisify } from 'node:util'
 import { startTransports } from '../../support/client/virtual-transports.ts'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import type { ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import { http, startHostileServer } from '../../support/client/hostile-server.ts'
@@ -196,8 +196,8 @@ t.test('an upgrade without a response does not keep the process alive', async (t
     if (server.requests.at(-1)?.startsWith('GET /v1/calls') !== true) socket.write(http())
   })
   const program = `
-    const { systemTransportDeps, Transports } = await import(${JSON.stringify(compiled('src/client/calls/transport.js'))})
-    const { Addresses } = await import(${JSON.stringify(compiled('src/client/calls/connections.js'))})
+    const { systemTransportDeps, Transports } = await import(${JSON.stringify(fromRoot('src/client/calls/transport.ts'))})
+    const { Addresses } = await import(${JSON.stringify(fromRoot('src/client/calls/connections.ts'))})
     const withoutConnectTimeout = new Addresses({ ...systemTransportDeps(), setTimer: () => ({ cancel() {} }) })
     const transports = new Transports({ ...systemTransportDeps(), addresses: withoutConnectTimeout })
     const { status } = await transports.exchange(${JSON.stringify({ ...openSession, endpoint: server.url })})

@@ -1,12 +1,12 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { spawnSync } from 'node:child_process'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 
 /** A program whose main thread is busy for 20 CPU seconds while a worker thread kills the process. */
 const program = `
 import { Worker } from 'node:worker_threads'
-const thread = "import('${compiled('src/client/renewal/process-bindings.js')}').then(({ endProcess }) => endProcess())"
+const thread = "import('${fromRoot('src/client/renewal/process-bindings.ts')}').then(({ endProcess }) => endProcess())"
 new Worker(thread, { eval: true })
 setTimeout(() => {
   while (process.cpuUsage().user < 20e6);

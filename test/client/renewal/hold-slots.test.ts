@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { announcedTime, HoldSlots } from '../../../src/client/renewal/hold-slots.ts'
 import type { LeaseToRenew, ToRenewer } from '../../../src/client/renewal/messages.ts'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 import { fc } from '../../support/fast-check.ts'
 
 const now = { monotonicMs: 12.5, sinceBootMs: 99.25 }
@@ -144,7 +144,7 @@ t.test('a real thread that collects while slots are reused gets every held lock,
       })
       parentPort.postMessage('began')
     })`
-  const module = pathToFileURL(compiled('src/client/renewal/hold-slots.js')).href
+  const module = pathToFileURL(fromRoot('src/client/renewal/hold-slots.ts')).href
   const thread = new Worker(program, { eval: true, execArgv: [], workerData: { module, memory: slots.memory } })
   t.teardown(() => thread.terminate())
   await once(thread, 'message')

@@ -1,7 +1,7 @@
 import t from 'tap'
 import tls from 'node:tls'
 import { Worker } from 'node:worker_threads'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 import { networkSettings, useNetworkSettings } from '../../../src/client/renewal/process-bindings.ts'
 
 t.test('another thread can use the TLS versions, CAs and address order that this one has set', async (t) => {
@@ -13,7 +13,7 @@ t.test('another thread can use the TLS versions, CAs and address order that this
   const settings = networkSettings({ usesDefaultTrust: true })
   const program = `
     const { parentPort, workerData } = require('node:worker_threads')
-    import(${JSON.stringify(compiled('src/client/renewal/process-bindings.js'))}).then((module) => {
+    import(${JSON.stringify(fromRoot('src/client/renewal/process-bindings.ts'))}).then((module) => {
       module.useNetworkSettings(workerData)
       parentPort.postMessage(module.networkSettings({ usesDefaultTrust: true }))
     })`

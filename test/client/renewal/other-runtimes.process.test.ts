@@ -7,7 +7,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 
 const dayS = 86_400
 
@@ -47,8 +47,8 @@ function preloadOf({ runtime, userStartS = 0, renewalStartS = 0, readUptimeFile 
 /** Runs the program, and returns the JSON that it prints. */
 async function run(t: Test, imitation: Imitation, program: string): Promise<Record<string, unknown>> {
   const imports = `
-    import { systemClock } from '${compiled('src/client/shared/clock.js')}'
-    import { workerLeaseManager } from '${compiled('src/client/renewal/renewal-thread.js')}'`
+    import { systemClock } from '${fromRoot('src/client/shared/clock.ts')}'
+    import { workerLeaseManager } from '${fromRoot('src/client/renewal/renewal-thread.ts')}'`
   const directory = t.testdir({ 'preload.cjs': preloadOf(imitation), 'main.mjs': imports + program })
   const args = ['--require', join(directory, 'preload.cjs'), join(directory, 'main.mjs')]
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args)
@@ -146,7 +146,7 @@ t.test('the clock keeps running, and notices a suspension, if /proc/uptime can n
 const failsWith = (code: string): string => `() => { throw Object.assign(new Error('${code}'), { code: '${code}' }) }`
 
 const printsUptimeStep = `
-  import { uptimeStepMs } from '${compiled('src/client/shared/clock.js')}'
+  import { uptimeStepMs } from '${fromRoot('src/client/shared/clock.ts')}'
   console.log(JSON.stringify({ uptimeStepMs }))`
 
 const unusableUptimeFiles = {
@@ -174,7 +174,7 @@ const foreignFunctions = {
 for (const [runtime, standIn] of Object.entries(foreignFunctions))
   t.test(`PID 1 of a container ends itself through the C library on ${runtime}`, async (t) => {
     const program = `
-      import { endProcess } from '${compiled('src/client/renewal/process-bindings.js')}'
+      import { endProcess } from '${fromRoot('src/client/renewal/process-bindings.ts')}'
       function dlopen(library) {
         const _exit = (code) => {
           console.log(JSON.stringify({ library, code }))

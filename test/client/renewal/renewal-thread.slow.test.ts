@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { compiled, root } from '../../support/compiled.ts'
+import { fromRoot, root } from '../../support/checkout.ts'
 import { hangWorkerThread } from '../../support/processes/hang-thread.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import { copyClient } from '../deployed.ts'
@@ -17,7 +17,7 @@ import type { HoldfastError } from '../../../src/client/shared/errors.ts'
 import type * as RenewalThread from '../../../src/client/renewal/renewal-thread.ts'
 import type { LeaseManager, LeaseHandle, Lease } from '../../../src/client/renewal/lease-manager.ts'
 
-const program = pathToFileURL(compiled('src/client/renewal/renewal-thread.js')).href
+const program = pathToFileURL(fromRoot('src/client/renewal/renewal-thread.ts')).href
 const { workerLeaseManager }: typeof RenewalThread = await import(program)
 const packing = await import(pathToFileURL(join(root, 'scripts/pack/worker-text.mjs')).href)
 

@@ -1,11 +1,11 @@
 // Tests credential files while the application fills Node's thread pool, whose only thread opens a pipe without a writer.
 import { execFileSync } from 'node:child_process'
 import t from 'tap'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 
 const program = `
   import { open, openSync, rmSync, writeFileSync } from 'node:fs'
-  const { fileSource, Reloading } = await import(${JSON.stringify(compiled('src/client/shared/credential-files.js'))})
+  const { fileSource, Reloading } = await import(${JSON.stringify(fromRoot('src/client/shared/credential-files.ts'))})
   const key = new Reloading([fileSource('keyFile', 'key')], ([{ text }]) => text, { warn: console.log })
   let threads = 0
   process.on('worker', () => threads++)

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { Reloader } from '../../../src/client/shared/reloader.ts'
-import { compiled } from '../../support/compiled.ts'
+import { built } from '../../support/checkout.ts'
 import { startGuarded } from '../../support/http/guarded.ts'
 import { listen } from '../../support/http/raw-connection.ts'
 import { until } from '../../support/processes/process-cluster.ts'
@@ -18,7 +18,7 @@ t.jobs = 4
 const program = `
   import { execFileSync } from 'node:child_process'
   import { writeSync } from 'node:fs'
-  const { LockClient } = await import(${JSON.stringify(compiled('src/client/index.js'))})
+  const { LockClient } = await import(${JSON.stringify(built('src/client/index.js'))})
   const [, file] = process.argv
   await new LockClient({ onLost: 'kill', followLeader: false }).withLock('job', { maxHoldMs: 6000 }, () => {
     execFileSync('sh', ['-c', 'mkfifo "$0.new" && mv "$0.new" "$0"', file])

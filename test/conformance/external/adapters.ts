@@ -1,7 +1,7 @@
 // The commands of the adapters for our own clients.
 import { join } from 'node:path'
 import { interpreter, pythonEnvironment } from '../../python/python.ts'
-import { compiled, root } from '../../support/compiled.ts'
+import { fromRoot, root } from '../../support/checkout.ts'
 
 /** The directories from which Python imports each client. */
 export const pythonSources = {
@@ -16,7 +16,7 @@ export function pythonAdapter(kind: keyof typeof pythonSources, source = pythonS
 }
 
 export const adapters = {
-  'Node.js': [process.execPath, compiled('test/conformance/external/node-adapter.js')],
+  'Node.js': [process.execPath, fromRoot('test/conformance/external/node-adapter.ts')],
   'blocking Python': pythonAdapter('blocking'),
   asyncio: pythonAdapter('asyncio'),
 }

@@ -1,4 +1,4 @@
-// Runs the conformance matrix against any client: `node build/test/conformance/external/main.js ADAPTER [ARGS]`.
+// Runs the conformance matrix against any client: `node test/conformance/external/main.ts ADAPTER [ARGS]`.
 import t from 'tap'
 import { runMatrix, startTestbed } from './driver.ts'
 

@@ -1,6 +1,6 @@
 // Runs the Node.js client on Bun and Deno through every conformance cell, and through the connection cases.
 import t from 'tap'
-import { compiled } from '../../support/compiled.ts'
+import { built, fromRoot } from '../../support/checkout.ts'
 import type { TrustStore } from '../external/connections/cases.ts'
 import { runConnectionCases } from '../external/connections/driver.ts'
 import { runMatrix, startTestbed } from '../external/driver.ts'
@@ -10,9 +10,9 @@ import { runtimes } from './runtimes.ts'
 t.setTimeout(1_800_000)
 const timeout = 600_000
 
-const adapter = compiled('test/conformance/external/node-adapter.js')
-const connectionAdapter = compiled('test/conformance/external/connections/node-adapter.js')
-const client = compiled('src/client/index.js')
+const adapter = fromRoot('test/conformance/external/node-adapter.ts')
+const connectionAdapter = fromRoot('test/conformance/external/connections/node-adapter.ts')
+const client = built('src/client/index.js')
 
 const trustStores: Readonly<Record<string, TrustStore>> = {
   NODE_EXTRA_CA_CERTS: (caFile) => ({ NODE_EXTRA_CA_CERTS: caFile }),

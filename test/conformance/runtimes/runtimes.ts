@@ -1,6 +1,6 @@
 // The commands that run a program on Bun and Deno. The suite installs both from packages.json.
 import { join } from 'node:path'
-import { root } from '../../support/compiled.ts'
+import { root } from '../../support/checkout.ts'
 
 const packages = join(root, 'node_modules/.cache/holdfast-runtimes/node_modules')
 const bunArchitecture = process.arch === 'arm64' ? 'aarch64' : process.arch

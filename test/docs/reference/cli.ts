@@ -1,7 +1,7 @@
 // Generates cli.md from the commands of the CLI, with the same texts as `--help`.
 import type { Command, Option } from 'commander'
 import { createProgram } from '../../../src/cli/program.ts'
-import { build, root } from '../../support/compiled.ts'
+import { build, root } from '../../support/checkout.ts'
 import { anchorOf } from '../../support/docs/links.ts'
 import { blocks, code, codeBlock, page, sentence, table } from './markdown.ts'
 

@@ -7,7 +7,7 @@ import { SyntaxKind } from 'typescript/ast'
 import type { Node } from 'typescript/ast'
 import { API, SymbolFlags } from 'typescript/sync'
 import type { Checker, Project, Symbol as TypeScriptSymbol } from 'typescript/sync'
-import { compiled, root } from '../../support/compiled.ts'
+import { built, root } from '../../support/checkout.ts'
 
 /** One declaration of a symbol, such as one overload. */
 export interface Signature {
@@ -37,7 +37,7 @@ export interface Declaration {
 export const libraries = ['client', 'guard', 'otel', 'testing'] as const
 type Library = (typeof libraries)[number]
 
-const indexOf = (library: Library): string => compiled(`src/${library}/index.d.ts`)
+const indexOf = (library: Library): string => built(`src/${library}/index.d.ts`)
 const memberKinds = [
   ...[SyntaxKind.PropertySignature, SyntaxKind.PropertyDeclaration, SyntaxKind.GetAccessor],
   ...[SyntaxKind.MethodSignature, SyntaxKind.MethodDeclaration, SyntaxKind.Constructor],

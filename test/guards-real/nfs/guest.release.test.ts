@@ -4,12 +4,12 @@ import type { Test } from 'tap'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 
-const module = compiled('test/guards-real/nfs/guest.js')
+const module = fromRoot('test/guards-real/nfs/guest.ts')
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGKILL'] as const) {
   t.test(`a guest leaves no process behind when its test is ended by ${signal}`, async (t) => {

@@ -6,7 +6,7 @@ import { readFileSync, existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import type { Test } from 'tap'
-import { compiled, root } from '../../support/compiled.ts'
+import { fromRoot, root } from '../../support/checkout.ts'
 import { exitOf } from '../../support/processes/command-line.ts'
 import { whenTestIsGone } from '../../support/processes/end-with-test.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
@@ -18,7 +18,7 @@ const packages = join(root, 'node_modules/.cache/holdfast-nfs')
 export async function runInGuest(t: Test, name: string, args: readonly string[] = []): Promise<void> {
   const exchange = temporaryDirectory(t)
   const patterns = join(root, 'scripts/test/exact-patterns.mjs')
-  const command = [process.execPath, '--import', patterns, compiled(`test/guards-real/nfs/${name}.js`), ...args]
+  const command = [process.execPath, '--import', patterns, fromRoot(`test/guards-real/nfs/${name}.ts`), ...args]
   const guest = startGuest(exchange, command)
   t.teardown(() => void guest.kill('SIGKILL'))
   let consoleText = ''

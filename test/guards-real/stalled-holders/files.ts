@@ -4,7 +4,7 @@ import { closeSync, existsSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { guardedRead, guardedReplace, isGuardError } from '../../../src/guard/index.ts'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 import { exitOf, program } from '../../support/processes/command-line.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import type { Adapter, Increment, Outcome, Role } from './adapter.ts'
@@ -47,7 +47,7 @@ export function libraryAdapter(setup: FileSetup): Adapter {
 }
 
 export function commandAdapter(setup: FileSetup): Adapter {
-  const preload = pathToFileURL(compiled('test/guards-real/stalled-holders/file-steps-preload.js')).href
+  const preload = pathToFileURL(fromRoot('test/guards-real/stalled-holders/file-steps-preload.ts')).href
   return fileAdapter(
     { ...setup, name: `holdfast file update ${setup.name}` },
     async (path, { token, amount }, pause) => {

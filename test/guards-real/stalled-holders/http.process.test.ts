@@ -12,7 +12,7 @@ import express from 'express'
 import t from 'tap'
 import type { Test } from 'tap'
 import { expressFencing, memoryTokens } from '../../../src/guard/index.ts'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 import { printedCode } from '../../support/docs/printed.ts'
 import type { Adapter, Increment, Outcome } from './adapter.ts'
 import { findViolation, judgeGuards } from './suite.ts'
@@ -21,7 +21,7 @@ const example = printedCode({ page: 'docs/guides/fencing.md', heading: 'HTTP ser
 const middleware = printedCode({ page: 'docs/guides/fencing.md', heading: 'HTTP services', language: 'ts' })
 
 async function startFastify(t: Test, source: string): Promise<string> {
-  const directory = mkdtempSync(join(compiled(''), 'http-example-'))
+  const directory = mkdtempSync(join(fromRoot(''), 'http-example-'))
   t.teardown(() => rmSync(directory, { recursive: true }))
   const file = join(directory, 'service.js')
   writeFileSync(file, source.replace(/^\/\/ The new holder reads.*/ms, 'export { app }'))

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { root } from '../../support/compiled.ts'
+import { root } from '../../support/checkout.ts'
 import { recipeCode, replaceIn } from '../copied-code.ts'
 import { pythonWithDrivers } from '../drivers.ts'
 import { startRedis } from '../redis-server.ts'

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../../support/compiled.ts'
+import { root } from '../../support/checkout.ts'
 import { ask, get, isProblem } from '../../support/http/calling.ts'
 import { startOneMember } from '../../support/http/one-member.ts'
 

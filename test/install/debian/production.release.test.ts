@@ -4,7 +4,7 @@ import t from 'tap'
 import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { executedOnce, workDirectory } from '../../drill/ledger.ts'
-import { compiled, root } from '../../support/compiled.ts'
+import { fromRoot, root } from '../../support/checkout.ts'
 import { blocksOf, commandsBelow, productionGuide } from '../../support/docs/pages.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { until } from '../../support/processes/process-cluster.ts'
@@ -53,7 +53,7 @@ async function follow(heading: string): Promise<string> {
 
 // These callers start before the package is installed.
 const anonymousCallers = nodes.map((name) => {
-  const program = [process.execPath, compiled('test/install/debian/anonymous-caller.js')]
+  const program = [process.execPath, fromRoot('test/install/debian/anonymous-caller.ts')]
   const child = spawnForTest('nsenter', ['--net', `--target=${hostNamed(name).pid}`, ...program])
   t.teardown(() => void child.kill('SIGKILL'))
   const caller = { name, output: '' }

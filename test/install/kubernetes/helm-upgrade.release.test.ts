@@ -3,7 +3,7 @@
 // depends on the state that the previous one left.
 import t from 'tap'
 import { commandsBelow } from '../../support/docs/pages.ts'
-import { root } from '../../support/compiled.ts'
+import { root } from '../../support/checkout.ts'
 import { KubernetesCluster } from './cluster.ts'
 import { eventually } from './eventually.ts'
 import { holdLock } from './holder.ts'

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { ownRelease } from '../../../src/base/version.ts'
-import { root } from '../../support/compiled.ts'
+import { root } from '../../support/checkout.ts'
 import { imageSettings } from '../dockerfile.ts'
 import type { Namespaces } from './namespaces.ts'
 

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import t from 'tap'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { hostShell, shellThrough } from '../shell.ts'
 import { eventually } from './eventually.ts'
@@ -20,7 +20,7 @@ const hostState = (): Promise<string> =>
 for (const signal of ['SIGINT', 'SIGKILL'] as const)
   t.test(`a cluster changes nothing outside its namespaces, and nothing remains after ${signal}`, async (t) => {
     const before = await hostState()
-    const test = spawnForTest(process.execPath, [compiled('test/install/kubernetes/isolated-cluster.js')], {
+    const test = spawnForTest(process.execPath, [fromRoot('test/install/kubernetes/isolated-cluster.ts')], {
       stdio: ['pipe', 'pipe', 'inherit'],
     })
     const [line] = await Promise.race([once(createInterface(test.stdout), 'line'), once(test, 'exit')])

@@ -1,11 +1,11 @@
 // Any change to what the lock table does needs a new cluster version, or the replicas of two releases diverge during an
 // upgrade. fingerprints.txt has a hash of the effects of each aimed history, as the released table computes them.
 //
-// To see a difference, run `node build/test/lockfsm/aimed/print-trace.js SEED` with and without your change, and compare
+// To see a difference, run `node test/lockfsm/aimed/print-trace.ts SEED` with and without your change, and compare
 // the output. `UPDATE=1` rewrites the file. Use that only in a commit that changes the generator and nothing in `src`.
 import t from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { root } from '../../support/compiled.ts'
+import { root } from '../../support/checkout.ts'
 import { fingerprintOf } from './fingerprint.ts'
 import { recordedVersion, traceOf } from './trace.ts'
 

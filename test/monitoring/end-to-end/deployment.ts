@@ -8,7 +8,7 @@ import type { Test } from 'tap'
 import { LockClient } from '../../../src/client/index.ts'
 import { RunningProcess } from '../../support/processes/command-line.ts'
 import { commandsBelow, pathWithCli, productionGuide } from '../../support/docs/pages.ts'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { call } from '../../support/processes/http-client.ts'
 import { ClusterNode, ProcessCluster, until } from '../../support/processes/process-cluster.ts'
@@ -31,7 +31,7 @@ export class Deployment {
     this.#t = t
     this.#directory = directory
     this.nodes = nodes.map(({ id, place }) => {
-      const preload = `NODE_OPTIONS=--import=${compiled('test/monitoring/end-to-end/faulty-host.js')}`
+      const preload = `NODE_OPTIONS=--import=${fromRoot('test/monitoring/end-to-end/faulty-host.ts')}`
       const limited = ['sh', '-c', `ulimit -n ${filesMax} && exec "$@"`, 'sh']
       const through = [
         ...limited,
@@ -112,7 +112,7 @@ export class Deployment {
   /** Starts a replica of the application, and waits until it works on a partition. */
   async startReplica(number: number): Promise<RunningProcess> {
     const env = { ...this.#variables, HOLDFAST_KEY_FILE: this.file('billing.key') }
-    const args = [compiled('test/monitoring/end-to-end/replica.js'), String(number)]
+    const args = [fromRoot('test/monitoring/end-to-end/replica.ts'), String(number)]
     const replica = new RunningProcess(spawnForTest(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'pipe'] }))
     this.#t.teardown(() => replica.signal('SIGKILL'))
     await until(`replica ${number} has a partition`, async () => replica.out.includes('partition\n'), 250)

@@ -1,10 +1,10 @@
 // Runs the command with the real instrumenter on one small file.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 
 function measure(...flags: string[]) {
-  return spawnSync(process.execPath, [compiled('test/mutants/main.js'), ...flags], { encoding: 'utf8' })
+  return spawnSync(process.execPath, [fromRoot('test/mutants/main.ts'), ...flags], { encoding: 'utf8' })
 }
 
 const sample = ['--random', '4', '--seed', '1', '--modules', 'src/lockfsm/collections/fifo.ts']

@@ -1,12 +1,11 @@
-// Lists the mechanical mutants of compiled files: those of Stryker's instrumenter that change logic, and the removal of
+// Lists the mechanical mutants of source files: those of Stryker's instrumenter that change logic, and the removal of
 // each expression statement. The instrumenter is installed on first use.
 import { createHash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
 import { createRequire, SourceMap } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { root } from '../../support/compiled.ts'
-import { compiledPath } from '../mutant.ts'
+import { root } from '../../support/checkout.ts'
+import { javaScriptOf } from './javascript.ts'
 import type { RandomMutant } from './sample.ts'
 
 type Change = Pick<RandomMutant, 'start' | 'end' | 'replacement'>
@@ -50,9 +49,8 @@ const { traverseFast } = require('@babel/types')
 
 /** `file` is a source file, relative to the repository. */
 export async function mutantsOf(file: string): Promise<readonly RandomMutant[]> {
-  const path = join(root, compiledPath(file))
-  const text = readFileSync(path, 'utf8')
-  const sourceMap = new SourceMap(JSON.parse(readFileSync(`${path}.map`, 'utf8')))
+  const { code: text, map } = javaScriptOf(file)
+  const sourceMap = new SourceMap(JSON.parse(map))
   const lineStarts = [0, ...Array.from(text.matchAll(/\n/g), ({ index }) => index + 1)]
   const offsetOf = ({ line, column }: Position): number => (lineStarts[line] ?? 0) + column
   const sourceLineAt = (offset: number): number => {
@@ -66,7 +64,7 @@ export async function mutantsOf(file: string): Promise<readonly RandomMutant[]> 
     end: offsetOf(location.end),
     replacement,
   }))
-  const mutants = [...replacements, ...removalsIn(text)].map(({ start, end, replacement }) => ({
+  return [...replacements, ...removalsIn(text)].map(({ start, end, replacement }) => ({
     id: createHash('sha256').update([file, start, end, replacement].join()).digest('hex').slice(0, 10),
     file,
     line: sourceLineAt(start),
@@ -75,8 +73,6 @@ export async function mutantsOf(file: string): Promise<readonly RandomMutant[]> 
     original: text.slice(start, end),
     replacement,
   }))
-  // Code without a source line is the compiler's own, such as its implementation of `using`.
-  return mutants.filter(({ line }) => line > 0)
 }
 
 async function strykerMutantsOf(text: string): Promise<readonly StrykerMutant[]> {

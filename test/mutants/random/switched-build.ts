@@ -1,14 +1,14 @@
 // A copy of the build that contains a whole sample behind switches, and runs tests with any of its mutants active.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { root } from '../../support/compiled.ts'
+import { root } from '../../support/checkout.ts'
 import { BuildCopy } from '../build-copy.ts'
 import type { TestSelection } from '../catchers.ts'
 import { groupOf } from '../groups.ts'
-import { compiledPath } from '../mutant.ts'
 import type { Edit } from '../mutant.ts'
 import { runTest } from '../test-process.ts'
 import type { TestResult } from '../test-process.ts'
+import { javaScriptOf } from './javascript.ts'
 import { withSwitches } from './sample.ts'
 import type { RandomMutant } from './sample.ts'
 
@@ -87,9 +87,10 @@ function keyOf({ file, title }: TestSelection): string {
 }
 
 function switchesIn(file: string, sample: readonly RandomMutant[]): Edit {
-  const text = readFileSync(join(root, compiledPath(file)), 'utf8')
+  const find = readFileSync(join(root, file), 'utf8')
   const mutants = sample.filter((mutant) => mutant.file === file)
-  const switchPath = relative(dirname(file), 'test/mutants/random/switch.js')
+  const switchPath = relative(dirname(file), 'test/mutants/random/switch.ts')
+  const switched = withSwitches(javaScriptOf(file).code, mutants)
   // An import takes effect from anywhere in a module, and at the end it cannot displace a hashbang.
-  return { file, find: text, put: `${withSwitches(text, mutants)}\nimport { isMutantActive } from '${switchPath}';\n` }
+  return { file, find, put: `${switched}\nimport { isMutantActive } from '${switchPath}';\n` }
 }

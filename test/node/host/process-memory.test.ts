@@ -2,7 +2,7 @@ import t from 'tap'
 import { execFileSync } from 'node:child_process'
 import { pathToFileURL } from 'node:url'
 import { connectionsFor, oldGenerationBytes, tableBytesFor } from '../../../src/node/host/process-memory.ts'
-import { root } from '../../support/compiled.ts'
+import { root } from '../../support/checkout.ts'
 
 const mebibyte = 2 ** 20
 
@@ -36,7 +36,7 @@ t.test('the limit of the old generation follows the flags as Node.js reads them'
 
 t.test('memory is reported as low before the heap is exhausted, and not when it holds only garbage', async (t) => {
   const releaseInfo = `
-    import { createMemory, tableBytesMax } from '${pathToFileURL(`${root}/build/src/node/host/process-memory.js`).href}'
+    import { createMemory, tableBytesMax } from '${pathToFileURL(`${root}src/node/host/process-memory.ts`).href}'
     const isLow = () => new Promise((resolve) => createMemory(1).freeBytes((_, bytes) => resolve(bytes < 32 * 2 ** 20)))
     const kept = []
     while (!(await isLow())) kept.push(new Array(2 ** 17).fill(0))

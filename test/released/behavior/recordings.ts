@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { root } from '../../support/compiled.ts'
+import { root } from '../../support/checkout.ts'
 import { latestRelease, recordCommand, recordingOf } from '../builds.ts'
 import { normalize } from './differences.ts'
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { run as runGo } from '../../go/go.ts'
 import { quickStart, run } from '../../java/java.ts'
-import { root } from '../../support/compiled.ts'
+import { root } from '../../support/checkout.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 
 const manifests = join(root, 'test/released/interfaces')

@@ -5,7 +5,7 @@ import type { Test } from 'tap'
 import { run as runGo } from '../../go/go.ts'
 import { jar, quickStart, run as runJava } from '../../java/java.ts'
 import { interpreter } from '../../python/python.ts'
-import { compiled, root } from '../../support/compiled.ts'
+import { fromRoot, root } from '../../support/checkout.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import { current, fileOf, pythonPathOf, sourcesOf } from '../builds.ts'
 import type { Build } from '../builds.ts'
@@ -17,7 +17,7 @@ export async function workloadCommands(t: Test, build: Build): Promise<Readonly<
   const scratch = temporaryDirectory(t)
   const clientJar = build === current ? jar : await buildJar(build, scratch)
   return {
-    node: [process.execPath, compiled('test/released/workloads/workload.js'), fileOf(build, 'client/index.js')],
+    node: [process.execPath, fromRoot('test/released/workloads/workload.ts'), fileOf(build, 'client/index.js')],
     python: ['env', `PYTHONPATH=${pythonPathOf(build, scratch)}`, interpreter, join(sources, 'workload.py')],
     go: [await buildGoProgram(t, sourcesOf(build, { path: 'clients/go', scratch }))],
     java: ['java', ...quickStart, '-cp', clientJar, join(sources, 'Workload.java')],

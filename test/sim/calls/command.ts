@@ -32,7 +32,7 @@ export async function runCallsSeeds(
   const sums = { simulatedMs: 0, calls: 0, grants: 0 }
   await runSeeds<CallsRun>({
     ...plan,
-    program: 'test/sim/calls/worker-thread.js',
+    program: 'test/sim/calls/worker-thread.ts',
     onVerdict: (verdict) => {
       if (verdict.kind === 'failed') {
         failed.push(verdict.seed)

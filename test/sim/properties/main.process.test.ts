@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { compiled, root } from '../../support/compiled.ts'
+import { fromRoot, root } from '../../support/checkout.ts'
 
 const readme = readFileSync(join(root, 'README.md'), 'utf8')
 
@@ -11,7 +11,7 @@ const readme = readFileSync(join(root, 'README.md'), 'utf8')
 function partitions(flags: string): { status: number | null; lines: string[]; stderr: string } {
   // tap's own variables would make the command print as a subtest.
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^_?TAP/.test(name)))
-  const args = ['-c', `exec "$0" "$1" ${flags}`, process.execPath, compiled('test/sim/properties/main.js')]
+  const args = ['-c', `exec "$0" "$1" ${flags}`, process.execPath, fromRoot('test/sim/properties/main.ts')]
   const { status, stdout, stderr } = spawnSync('sh', args, { env, encoding: 'utf8' })
   return { status, lines: stdout.split('\n').map((line) => line.trim()), stderr }
 }

@@ -19,7 +19,7 @@ import { join } from 'node:path'
 import { BuildCopy } from '../../mutants/build-copy.ts'
 import { checkFlag, readFlags } from '../../support/commands/flags.ts'
 import { whenInterrupted } from '../../support/commands/interrupted.ts'
-import { root } from '../../support/compiled.ts'
+import { root } from '../../support/checkout.ts'
 import { propertyNames } from './checker.ts'
 import type { SearchOptions } from './property.ts'
 import { checkoutVariable } from './source-location.ts'
@@ -75,7 +75,7 @@ async function searchInCopy(name: string): Promise<number> {
   checkFlag(mutant !== undefined, `there is no mutant "${name}"; their names are in test/mutants/catalog`)
   using copy = new BuildCopy()
   copy.apply(mutant.edits)
-  const program = join(copy.root, 'build/test/sim/properties/main.js')
+  const program = join(copy.root, 'test/sim/properties/main.ts')
   const env = { ...process.env, [checkoutVariable]: root }
   const child = spawn(process.execPath, [program, ...process.argv.slice(2)], { env, stdio: 'inherit' })
   whenInterrupted((signal) => child.kill(signal))

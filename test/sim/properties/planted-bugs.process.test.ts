@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { BuildCopy } from '../../mutants/build-copy.ts'
 import { mutants } from '../../mutants/catalog.ts'
-import { build, root } from '../../support/compiled.ts'
+import { build, root } from '../../support/checkout.ts'
 import { properties, propertyNames } from './checker.ts'
 
 const page = readFileSync(join(root, 'test/sim/properties/README.md'), 'utf8')
@@ -23,7 +23,7 @@ for (const property of propertyNames) {
     const mutant = mutants.find((each) => each.name === name)
     if (mutant === undefined) return void t.fail('README.md names no mutant of the catalog for it', { name })
     copy.apply(mutant.edits)
-    const program = join(copy.root, 'build/test/sim/properties/main.js')
+    const program = join(copy.root, 'test/sim/properties/main.ts')
     const flags = ['--clients-only', '--property', property, '--no-shrink']
     const { status, stdout } = spawnSync(process.execPath, [program, ...flags], { env, encoding: 'utf8' })
     t.equal(status, 1)

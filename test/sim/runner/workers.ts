@@ -1,7 +1,7 @@
 // Runs many seeds on several cores. Each thread takes the next seed when it is free. Verdicts are reported in seed
 // order, so the output does not depend on the number of cores.
 import { Worker } from 'node:worker_threads'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 import type { RunResult } from './run.ts'
 import type { Profile } from '../scenario/scenario.ts'
 import type { Scenario } from '../scenario/parameters.ts'
@@ -78,9 +78,9 @@ export const resourceLimits = { maxYoungGenerationSizeMb: 128 }
 
 async function work<Result>(
   queue: Queue<Result>,
-  { manner, program = 'test/sim/runner/worker-thread.js' }: WorkerPlan<Result>,
+  { manner, program = 'test/sim/runner/worker-thread.ts' }: WorkerPlan<Result>,
 ): Promise<void> {
-  const worker = new Worker(compiled(program), { workerData: manner, resourceLimits })
+  const worker = new Worker(fromRoot(program), { workerData: manner, resourceLimits })
   try {
     for (let seed = queue.take(); seed !== null; seed = queue.take()) queue.completed(await ask(worker, seed))
   } finally {

@@ -1,7 +1,7 @@
 // Implements `npm run sim -- --seconds N`: several searches take turns on all cores, up to the first violation.
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
-import { compiled } from '../../support/compiled.ts'
+import { fromRoot } from '../../support/checkout.ts'
 import type { SeedRange } from '../core/command.ts'
 import { resourceLimits } from '../runner/workers.ts'
 import { describeViolation, searches } from './searches.ts'
@@ -18,7 +18,7 @@ export async function searchInTurns(
   const next = (): Turn | null => (failed.length === 0 && performance.now() < range.until ? turns.take() : null)
 
   async function work(): Promise<void> {
-    const worker = new Worker(compiled('test/sim/timed/worker-thread.js'), { resourceLimits })
+    const worker = new Worker(fromRoot('test/sim/timed/worker-thread.ts'), { resourceLimits })
     for (let turn = next(); turn !== null; turn = next()) {
       const startedAt = performance.now()
       const violation = await play(worker, turn)

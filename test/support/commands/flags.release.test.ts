@@ -1,6 +1,6 @@
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
-import { compiled } from '../compiled.ts'
+import { fromRoot } from '../checkout.ts'
 
 t.test('--help prints the opening comment of a command’s file', async (t) => {
   for (const [command, option] of [
@@ -9,7 +9,7 @@ t.test('--help prints the opening comment of a command’s file', async (t) => {
     ['chaos', '--minutes M'],
     ['mutants', '--update'],
   ] as const) {
-    const program = compiled(`test/${command}/main.js`)
+    const program = fromRoot(`test/${command}/main.ts`)
     const { status, stdout } = spawnSync(process.execPath, [program, '--help'], { encoding: 'utf8' })
     t.equal(status, 0, command)
     t.match(stdout, option)
@@ -18,7 +18,7 @@ t.test('--help prints the opening comment of a command’s file', async (t) => {
 })
 
 t.test('an invalid flag is rejected with a one-line error', async (t) => {
-  const program = compiled('test/sim/main.js')
+  const program = fromRoot('test/sim/main.ts')
   for (const [wrong, told] of [
     [['--sedes', '4'], /'--sedes'/],
     [['--seeds', 'four'], /--seeds must be a whole number, not four/],

@@ -1,7 +1,6 @@
 // Flag parsing for developer commands. `--help` prints the comment at the top of the command's file, and an invalid
 // flag gives a one-line error.
 import { readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import type { ParseArgsConfig } from 'node:util'
 
@@ -33,12 +32,7 @@ function endWith(message: string): never {
 }
 
 function openingOf(module: string): string {
-  const source = readFileSync(
-    fileURLToPath(module)
-      .replace(/([\\/])build\1/, '$1')
-      .replace(/js$/, 'ts'),
-    'utf8',
-  )
+  const source = readFileSync(new URL(module), 'utf8')
   const [opening = ''] = /^(\/\/.*\n)+/.exec(source) ?? []
   return opening.replaceAll(/^\/\/ ?/gm, '')
 }

@@ -4,12 +4,12 @@ import { once } from 'node:events'
 import { mkdirSync, readdirSync, watch } from 'node:fs'
 import { join } from 'node:path'
 import { spawnForTest } from '../processes/end-with-test.ts'
-import { compiled } from '../compiled.ts'
+import { fromRoot } from '../checkout.ts'
 import { temporaryDirectory } from '../temporary-directory.ts'
 
 const commands = [
-  { name: 'fuzz:disk', program: 'test/storage/fuzz-disk.js' },
-  { name: 'chaos', program: 'test/chaos/main.js' },
+  { name: 'fuzz:disk', program: 'test/storage/fuzz-disk.ts' },
+  { name: 'chaos', program: 'test/chaos/main.ts' },
 ]
 
 for (const { name, program } of commands) {
@@ -19,7 +19,7 @@ for (const { name, program } of commands) {
       const temporary = join(directory, 'temporary')
       mkdirSync(temporary)
       const watcher = watch(temporary)
-      const script = compiled(program)
+      const script = fromRoot(program)
       const env = { ...process.env, TMPDIR: temporary }
       const child = spawnForTest(process.execPath, [script], { cwd: directory, env, stdio: 'ignore' })
       t.teardown(() => child.kill('SIGKILL'))

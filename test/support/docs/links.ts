@@ -1,7 +1,7 @@
 // Finds dead links in Markdown pages, in the repository or in an unpacked package.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../compiled.ts'
+import { root } from '../checkout.ts'
 
 interface Link {
   readonly link: string

@@ -2,7 +2,7 @@
 // blocks (`console`, text, diagrams) are not run.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { compiled, root } from '../compiled.ts'
+import { built, root } from '../checkout.ts'
 
 export interface Block {
   readonly page: string
@@ -77,7 +77,7 @@ export function writeProgram({ page, line, text }: Block, directory: string): st
 export function pathWithCli(directory: string): string {
   const bin = join(directory, 'bin')
   mkdirSync(bin, { recursive: true })
-  const script = `#!/bin/sh\nexec '${process.execPath}' '${compiled('bundled/cli/main.js')}' "$@"\n`
+  const script = `#!/bin/sh\nexec '${process.execPath}' '${built('bundled/cli/main.js')}' "$@"\n`
   writeFileSync(join(bin, 'holdfast'), script, { mode: 0o755 })
   return `${bin}${delimiter}${process.env['PATH'] ?? ''}`
 }

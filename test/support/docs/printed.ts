@@ -1,7 +1,7 @@
 // Extracts the code that a section of the manual prints, so that a test can run it.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../compiled.ts'
+import { root } from '../checkout.ts'
 
 /** Returns the first code block in a language below a heading of any level, and before the next heading. */
 export function printedCode({ page, heading, language }: { page: string; heading: string; language: string }): string {

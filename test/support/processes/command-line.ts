@@ -4,11 +4,11 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { spawnForTest } from './end-with-test.ts'
-import { compiled, root } from '../compiled.ts'
+import { built, root } from '../checkout.ts'
 import { call, lockUrl } from './http-client.ts'
 import { until } from './process-cluster.ts'
 
-export const program = compiled('bundled/cli/main.js')
+export const program = built('bundled/cli/main.js')
 
 export interface ExitResult {
   readonly code: number | null

@@ -1,9 +1,9 @@
 import t from 'tap'
 import { once } from 'node:events'
-import { compiled } from '../compiled.ts'
+import { fromRoot } from '../checkout.ts'
 import { spawnForTest } from './end-with-test.ts'
 
-const module = compiled('test/support/processes/end-with-test.js')
+const module = fromRoot('test/support/processes/end-with-test.ts')
 
 for (const signal of ['SIGKILL', 'SIGALRM', 'SIGTERM'] as const) {
   t.test(`a process that a test started ends when the test is ended by ${signal}, even if it is paused`, async (t) => {

@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process'
 import t from 'tap'
-import { compiled } from '../compiled.ts'
+import { fromRoot } from '../checkout.ts'
 import { freePort } from './process-cluster.ts'
 
-const module = compiled('test/support/processes/process-cluster.js')
+const module = fromRoot('test/support/processes/process-cluster.ts')
 
 t.test('a port is not given to a second process, even while no server listens on it', async (t) => {
   const port = await freePort()

@@ -8,11 +8,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { spawnForTest } from './end-with-test.ts'
-import { compiled } from '../compiled.ts'
+import { built } from '../checkout.ts'
 import { call } from './http-client.ts'
 import { cpuWaitMs } from './cpu-wait.ts'
 
-const main = compiled('src/main.js')
+const main = built('src/main.js')
 const loopback = '127.0.0.1'
 /** The timeout of `until`, excluding time that this process waited for a CPU. */
 const timeoutMs = 60_000

@@ -1,6 +1,6 @@
 // Our own clients as subjects of the connection cases. Those that need a compiler are in their own suites.
 import { join } from 'node:path'
-import { compiled, root } from '../../../support/compiled.ts'
+import { built, fromRoot, root } from '../../../support/checkout.ts'
 import { program } from '../../../support/processes/command-line.ts'
 import { pythonAdapter } from '../adapters.ts'
 import type { TrustStore } from './cases.ts'
@@ -31,9 +31,9 @@ type SubjectName = 'node' | 'cli' | 'blocking' | 'asyncio'
 
 export function subjectsOn(age: keyof typeof runtimes): Readonly<Record<SubjectName, ConnectionSubject>> {
   const { node, trustStores } = runtimes[age]
-  const adapter = (name: string): string => compiled(`test/conformance/external/connections/${name}-adapter.js`)
+  const adapter = (name: string): string => fromRoot(`test/conformance/external/connections/${name}-adapter.ts`)
   return {
-    node: { name: 'Node.js', command: [node, adapter('node'), compiled('src/client/index.js')], trustStores },
+    node: { name: 'Node.js', command: [node, adapter('node'), built('src/client/index.js')], trustStores },
     cli: { name: 'the CLI', command: [node, adapter('cli'), program], trustStores, sharesClient: false },
     blocking: { name: 'blocking Python', command: pythonAdapter('blocking') },
     asyncio: { name: 'asyncio', command: pythonAdapter('asyncio') },
