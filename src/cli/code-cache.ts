@@ -73,10 +73,8 @@ function cacheFileOf({ filename }: Bundle): string {
   return `${filename}.${runtime.toString(16)}.cache`
 }
 
-function checksumOf({ filename, source }: Bundle, data: Buffer): number {
-  // Node.js 20 takes the path in stack traces from the cache, which is therefore stale once the package has moved.
-  const path = process.version.startsWith('v20.') ? filename : ''
-  return crc32(data, crc32(source, crc32(path)))
+function checksumOf({ source }: Bundle, data: Buffer): number {
+  return crc32(data, crc32(source))
 }
 
 /** Returns undefined if the cache is missing, unreadable, stale or damaged. */

@@ -174,8 +174,6 @@ function gateTypeOrm(
     try {
       return await gate.close(() => ending.run(true, end))
     } finally {
-      // Before Node.js 24, an enabled storage slows down every promise of the process.
-      ending.disable()
       if (!isPooled) for (const restore of restorers) restore()
     }
   }

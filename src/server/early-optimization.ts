@@ -18,9 +18,7 @@ export interface Threshold {
 
 /** V8 prints an error for a flag that it does not know, so untested versions keep their defaults. */
 export function optimizationThresholds(v8Version: string): readonly Threshold[] {
-  // Node.js 20 counts executed bytecode, and Node.js 22 to 26 count calls.
-  if (v8Version.startsWith('11.3.')) return [{ flag: '--interrupt-budget', early: 1000, standard: 67_584 }]
-  if (!/^1[234]\./.test(v8Version)) return []
+  if (!v8Version.startsWith('14.')) return []
   return [
     { flag: '--invocation-count-for-maglev', early: 30, standard: 400 },
     { flag: '--invocation-count-for-turbofan', early: 150, standard: 3000 },

@@ -1,10 +1,10 @@
 // A program that goes through a node's phases, and prints the thresholds that V8 has in each. It needs its own process,
-// because V8's flags are global, and the test runner sets some of them.
+// because V8's flags are global.
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import { cachedDataVersionTag as hashOfFlags, setFlagsFromString } from 'node:v8'
 import { optimizationThresholds, optimizeEarlyWhileCalm } from '../../src/server/early-optimization.ts'
 
-// From Node.js 24 on, the hash never returns to the value that it had before the first change of a flag.
+// The hash never returns to the value that it had before the first change of a flag.
 for (const { flag, early, standard } of optimizationThresholds(process.versions.v8)) {
   setFlagsFromString(`${flag}=${early}`)
   setFlagsFromString(`${flag}=${standard}`)

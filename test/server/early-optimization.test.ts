@@ -11,10 +11,9 @@ t.test('this release of Node.js knows the flags, and has the standard values', {
   for (const { flag, standard } of thresholds) t.ok(options.includes(`default: ${flag}=${standard}\n`), flag)
 })
 
-t.test('Node.js 20 to 26 optimize early, and untested versions of V8 keep their defaults', async (t) => {
-  for (const version of ['11.3.244.8-node.38', '12.4.254.21-node.56', '13.6.233.17-node.49', '14.6.202.34-node.34'])
-    t.not(optimizationThresholds(version).length, 0, version)
-  for (const version of ['11.8.172.17-node.20', '15.0.1-node.1', '120.1.0']) t.same(optimizationThresholds(version), [])
+t.test('Node.js 26 optimizes early, and untested versions of V8 keep their defaults', async (t) => {
+  t.not(optimizationThresholds('14.6.202.34-node.34').length, 0)
+  for (const version of ['15.0.1-node.1', '140.1.0']) t.same(optimizationThresholds(version), [])
 })
 
 t.test('L5 a node optimizes early only after the replay, and not while its event loop is busy', { skip }, async (t) => {

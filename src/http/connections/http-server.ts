@@ -15,7 +15,7 @@ const keepAliveProbeMs = 15_000
 export class HttpServer extends Server {
   /** Receives each new connection, and must pass it to `serve` or close it. */
   accept: (socket: Socket) => void = (socket) => this.serve(socket)
-  /** Node.js 22.21, 24.9 and later ask this before they emit 'upgrade'. Earlier versions ignore it. */
+  /** Node.js asks this before it emits 'upgrade'. */
   declare shouldUpgradeCallback: (request: IncomingMessage) => boolean
 
   constructor() {

@@ -3,7 +3,7 @@
 // 7.8 allows.
 //
 // Node.js hands over the socket for those other offers too, so we put the request back without the offer. That cannot
-// work for a request with a body on Node.js 26, which has begun to consume the body by then. `shouldUpgradeCallback`
+// work for a request with a body, because Node.js has begun to consume the body by then. `shouldUpgradeCallback`
 // makes it serve such a request itself. It is not used for all offers, because Node.js then drops any request that is
 // pipelined behind the offer in the same packet.
 import type { IncomingMessage } from 'node:http'

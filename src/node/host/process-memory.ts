@@ -11,7 +11,7 @@ const overheadBytes = 128 * mebibyte
 const tableBytesMin = 8 * mebibyte
 /** Above this fraction of its heap limit, V8 spends most of its time collecting garbage and soon aborts. */
 const usableHeapShare = 0.85
-/** The young generation size of Node.js 20 and 22, which the constants here assume. Later it is up to 192 MiB. */
+/** The size of the young generation that the constants here assume. By default, V8 lets it grow to 192 MiB. */
 const usualYoungBytes = 48 * mebibyte
 const collectBelowBytes = 40 * mebibyte
 const collectEveryMs = 30_000

@@ -42,7 +42,7 @@ t.test('memory is reported as low before the heap is exhausted, and not when it 
     while (!(await isLow())) kept.push(new Array(2 ** 17).fill(0))
     const keptMiB = kept.splice(0).length
     console.log(JSON.stringify({ keptMiB, isLowAfterwards: await isLow(), tableMiB: tableBytesMax() / 2 ** 20 }))`
-  // Node.js 24 chooses the larger young generation by itself, but only on a large machine.
+  // Node.js chooses the larger young generation by itself, but only on a large machine.
   for (const young of [[], ['--max-semi-space-size=64']]) {
     const flags = [...young, '--input-type=module', '-e', releaseInfo]
     const env = { NODE_OPTIONS: '--max-old-space-size=128' }
