@@ -18,14 +18,13 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest]
-        node: [20, 26]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       - run: ./cluster.sh up
       - run: npm test
@@ -55,15 +54,10 @@ jobs:
       fail-fast: false
       matrix:
         part: [core, cluster, clients, faults, upgrades, integrations, install, search, mutants]
-        node: [20, 26]
-        # These parts would only repeat their work on a second version of Node.js.
-        exclude:
-          - { part: search, node: 20 }
-          - { part: mutants, node: 20 }
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
-      image: node:${{ matrix.node }}-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

@@ -37,13 +37,11 @@ export function testsIn(directory) {
 
 /** @returns {Group[]} The groups of all suites. */
 export function allGroups() {
-  const sources = testsIn('test')
-  const owned = groupsOf(sources)
+  const owned = groupsOf(testsIn('test'))
   return suites.flatMap((suite) => {
     if (suite.tier !== 'none' && !parts.includes(suite.part))
       throw new Error(`The suite ${suite.name} is in no part. Set its \`part\` to one of these: ${parts.join(', ')}.`)
     if (suite.program !== undefined) return { tier: 'release', phase: 'processes', ...suite }
-    if (suite.repeats !== undefined) return repeatingGroup(suite, sources)
     const groups = owned.filter(({ name }) => name === suite.name)
     if (groups.length === 0) throw new Error(`The suite ${suite.name} has no test file in test/${suite.directory}.`)
     return groups
@@ -93,23 +91,4 @@ function suiteOf(source) {
     .filter(({ directory }) => directory !== undefined && source.startsWith(`test/${directory}`))
     .filter(({ suffixes }) => suffixes?.includes(suffix) ?? !isInProcess)
     .sort((a, b) => b.directory.length - a.directory.length)[0]
-}
-
-/**
- * The suites that own the repeated files may run on another machine, so this group has their needs too.
- * @param {import('./suites.mjs').Suite} suite
- * @param {string[]} sources
- * @returns {Group}
- */
-function repeatingGroup(suite, sources) {
-  const repeated = repeatedBy(suite, sources)
-  const needs = new Set([suite, ...groupsOf(repeated)].flatMap((group) => group.needs ?? []))
-  return { tier: 'release', phase: 'in-process', ...suite, needs: [...needs], files: repeated }
-}
-
-function repeatedBy({ name, repeats: { prefixes, except = [] } }, sources) {
-  const startsWith = (source) => (prefix) => source.startsWith(`test/${prefix}`)
-  const unused = prefixes.find((prefix) => !sources.some((source) => startsWith(source)(prefix)))
-  if (unused !== undefined) throw new Error(`The suite ${name} repeats test/${unused}, but there is no such test file.`)
-  return sources.filter((source) => prefixes.some(startsWith(source)) && !except.some(startsWith(source)))
 }

@@ -99,11 +99,6 @@ export function conda(directory, program, packages) {
   }
 }
 
-/** Requires the latest Node.js release of the given major version. */
-export function nodejs(major) {
-  return conda(`holdfast-node/${major}`, 'node', [`nodejs=${major}`])
-}
-
 /**
  * A program in PATH, in the given version or a later one. It comes from conda-forge if the machine has none, or an older one.
  * @param {string} minimum

@@ -27,12 +27,6 @@ export const afterBuild = { TEST_BUILT_CHECKOUT: root }
 /** Lets repeated runs of one file or program reuse the modules that have not changed. */
 export const withCompileCache = { NODE_COMPILE_CACHE: join(root, 'build/compile-cache') }
 
-/**
- * Most test processes end before optimized code pays for its compilation, so optimizing later saves a fifth of their CPU
- * time. Later versions of Node.js lack the second flag. Nodes and commands that a test starts run without them.
- */
-const v8Flags = process.version.startsWith('v20.') ? ['--single-threaded-gc', '--interrupt-budget=1000000'] : []
-
 let cpuCounted = 0
 let isInterrupted = false
 const children = new Set()
@@ -182,9 +176,9 @@ export async function runFiles(suite, files, context) {
 }
 
 /** The command includes the files that ran earlier in the same process, because they may have caused the failure. */
-function repeatCommand({ env = {}, node = 'node' }, files) {
+function repeatCommand({ env = {} }, files) {
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`)
-  return [...variables, node, 'scripts/test/batch.mjs', ...files].join(' ')
+  return [...variables, 'node', 'scripts/test/batch.mjs', ...files].join(' ')
 }
 
 /** Runs Node.js as the suite needs it, and collects its output. */
@@ -203,10 +197,7 @@ async function runLogged(suite, args, { scratch, coverage, stalls }) {
   const startedAt = performance.now()
   const log = join(scratch, id)
   const descriptor = openSync(log, 'w')
-  // Suites without coverage have busy loops, or run on another Node.js.
-  const flags = suite.coverage === false ? [] : v8Flags
-  const { child, status } = run([...flags, ...args], {
-    node: suite.node,
+  const { child, status } = run(args, {
     env,
     stdio: ['ignore', descriptor, descriptor],
   })
@@ -231,9 +222,10 @@ async function runLogged(suite, args, { scratch, coverage, stalls }) {
 /**
  * Starts Node.js. `status` resolves with its exit code.
  * @param {string[]} args
- * @param {{ node?: string, env?: object, stdio?: import('node:child_process').StdioOptions }} [options]
+ * @param {{ env?: object, stdio?: import('node:child_process').StdioOptions }} [options]
  */
-export function run(args, { node = process.execPath, env = {}, stdio = 'inherit' } = {}) {
+export function run(args, { env = {}, stdio = 'inherit' } = {}) {
+  const node = process.execPath
   // A directory such as /usr/bin must keep its place, or its other programs would hide those that the suites need.
   const directories = process.env.PATH.split(delimiter)
   const PATH = (directories.includes(dirname(node)) ? directories : [dirname(node), ...directories]).join(delimiter)

@@ -13,7 +13,6 @@ import {
   latestRelease,
   linux,
   mavenPackages,
-  nodejs,
   npmPackages,
   optional,
   postgresql,
@@ -45,8 +44,6 @@ export const parts = [
  * @property {string} [part] One of `parts`. Only a program that is in no tier has none.
  * @property {string} [directory] It owns the test files in this directory below `test/`.
  * @property {string[]} [suffixes] It owns only the files with these suffixes. By default, it owns those with real processes.
- * @property {{ prefixes: string[], except?: string[] }} [repeats] It runs the files of other suites that have these
- * prefixes again, in the release tier.
  * @property {Record<string, string>} [env] Environment variables for its files, except in a run of the release tier.
  * @property {string} [program] A program of the release tier, instead of test files. It passes if it exits with 0.
  * @property {string} [command] A program that runs instead of its test files if the suite is named alone.
@@ -58,15 +55,12 @@ export const parts = [
  * @property {import('./needs.mjs').Need[]} [needs]
  * @property {import('./needs.mjs').Need[]} [releaseNeeds] What only its files in the release tier need.
  * @property {() => Promise<void>} [before] Runs before any test starts.
- * @property {string} [node] The Node.js that runs it, if not the current one.
  * @property {true} [usesRegistry] Its tests install packages, and so keep the machine's extra CA certificates.
  * @property {false} [coverage] Not recorded, because that slows down busy loops by half.
  */
 
 /** See test/support/run-count.ts. */
 const reducedCounts = { TEST_RUNS: 'reduced' }
-const oldestNode = nodejs(20)
-const newestNode = nodejs(26)
 const condaPython = conda('holdfast-python/3.15', 'python', ['python=3.15', 'pip'])
 const python = pythonPackages(condaPython, {
   name: 'holdfast-python/venv',
@@ -156,10 +150,10 @@ export const suites = [
   },
   {
     name: 'package',
-    about: 'the tarballs in fresh projects, with npm, Yarn and pnpm, from a git URL, and on Node.js 20, 22, 24 and 26',
+    about: 'the tarballs in fresh projects, with npm, Yarn and pnpm, and from a git URL',
     part: 'install',
     directory: 'package/',
-    releaseNeeds: [debian('git'), chromium, oldestNode, nodejs(22), nodejs(24), newestNode],
+    releaseNeeds: [debian('git'), chromium],
     before: pack,
     usesRegistry: true,
   },
@@ -306,8 +300,8 @@ export const suites = [
     about: 'the Node.js and Python clients under the same faults and connection cases, and deliberate defects',
     part: 'faults',
     directory: 'conformance/external/',
-    needs: [python, oldestNode, debian('openssl')],
-    releaseNeeds: [newestNode, debian('nginx')],
+    needs: [python, debian('openssl')],
+    releaseNeeds: [debian('nginx')],
     coverage: false,
   },
   {
@@ -436,7 +430,7 @@ export const suites = [
     hoursMax: 2,
     releaseNeeds: [
       root,
-      newestNode,
+      conda('holdfast-node/26', 'node', ['nodejs=26']),
       debian('debootstrap'),
       debian('systemd-container', 'systemd-nspawn'),
       debian('buildah'),
@@ -462,19 +456,6 @@ export const suites = [
     directory: '',
     suffixes: ['slow'],
     env: reducedCounts,
-  },
-  {
-    name: 'oldest-node',
-    about: 'the HTTP, TLS, peer link, Lua and client tests on Node.js 20',
-    part: 'core',
-    repeats: {
-      prefixes: ['http/', 'tls/', 'node/links/', 'node/host/', 'client/', 'redis/sandbox', 'redis/connection'],
-      // These test only our own logic, on top of the transports that the others cover.
-      except: ['http/routes/', 'client/locks/', 'client/features/', 'client/shared/option-table'],
-    },
-    node: oldestNode.path,
-    needs: [oldestNode],
-    coverage: false,
   },
   {
     name: 'chaos',

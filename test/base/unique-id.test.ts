@@ -42,11 +42,7 @@ t.test('random bytes are not kept for a later tick, where they could be part of 
 t.test('a process that may not read /dev/urandom still gets ids', async (t) => {
   const module = fromRoot('src/base/unique-id.ts')
   const script = `import { uniqueId } from '${module}'; console.log(uniqueId(), uniqueId())`
-  // Node.js 22 renamed the flag.
-  const restrict = process.allowedNodeEnvironmentFlags.has('--permission')
-    ? '--permission'
-    : '--experimental-permission'
-  const flags = [restrict, `--allow-fs-read=${root}*`, '--input-type=module', '-e', script]
+  const flags = ['--permission', `--allow-fs-read=${root}*`, '--input-type=module', '-e', script]
   const { stdout, stderr } = spawnSync(process.execPath, flags, { encoding: 'utf8', env: {} })
   const [first = '', second = ''] = stdout.trim().split(' ')
   t.match(first, /^[0-9a-f-]{36}$/, stderr)

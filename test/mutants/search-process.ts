@@ -1,6 +1,5 @@
 // The process in which a search runs against a mutant. Its arguments are the search, the first seed and the limit of CPU seconds.
 // It ends at the first violation or at that limit, and prints its last seed as JSON.
-import { shortenWarmUp } from '../sim/engine/compiler.ts'
 import { searches } from '../sim/timed/searches.ts'
 import type { SearchName } from '../sim/timed/searches.ts'
 
@@ -11,7 +10,6 @@ export interface SearchResult {
   readonly violation: string | null
 }
 
-shortenWarmUp()
 const [name, from, limit] = process.argv.slice(2)
 const runSeed = await searches[name as SearchName]({ shrinks: false })
 for (let seed = Number(from); ; seed++) {

@@ -10,9 +10,6 @@ import { groupOf } from './groups.ts'
 /** Silence is counted in ticks of a timer, so that a stall of the whole machine counts as a single tick. */
 const tickMs = 100
 
-/** As in scripts/test/runner.mjs: a short process gains nothing from early optimization. */
-const v8Flags = process.version.startsWith('v20.') ? ['--single-threaded-gc', '--interrupt-budget=1000000'] : []
-
 export interface TestResult {
   readonly kind: 'passed' | 'failed' | 'hung'
   /** The title of the top-level test that failed or hung, if tap has printed it. */
@@ -28,7 +25,7 @@ export async function runTest(
   isHung: (silentMs: number) => boolean,
   env: NodeJS.ProcessEnv = {},
 ): Promise<TestResult> {
-  const child = spawn(process.execPath, [...v8Flags, '--import=./scripts/test/exact-patterns.mjs', test.file], {
+  const child = spawn(process.execPath, ['--import=./scripts/test/exact-patterns.mjs', test.file], {
     cwd: directory,
     env: { ...environmentFor(test), NODE_COMPILE_CACHE: join(directory, '.compile-cache'), ...env },
     stdio: ['ignore', 'pipe', 'ignore'],

@@ -1,7 +1,7 @@
 // Tests installing from source with npm: as a git dependency, and as a checkout without dev dependencies.
 import { execFileSync } from 'node:child_process'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import t from 'tap'
 import { root } from '../support/checkout.ts'
 import { splitsLocalCluster } from './local-cluster.ts'
@@ -50,8 +50,7 @@ function installFromGit(project: Project): void {
 }
 
 t.test('npm 12 installs it from git, also from the lock file', async (t) => {
-  const node = join(root, 'node_modules/.cache/holdfast-node/26/bin')
-  const project = createProject(t).using([installTools(t, 'npm@12'), node].join(delimiter))
+  const project = createProject(t).using(installTools(t, 'npm@12'))
   t.match(project.run('npm', '--version'), /^12\./)
   installFromGit(project)
   project.run('npm', 'ci', '--no-audit')

@@ -25,20 +25,12 @@ t.test('npm installs it where engines are strict; ES modules and CommonJS get th
   t.equal(
     project.run('node', '--no-experimental-require-module', 'commonjs.cjs'),
     'two clients\n',
-    'a Node.js that cannot require ES modules gets a copy that works',
+    'a loader that cannot require ES modules gets a copy that works',
   )
   t.equal(project.run('holdfast', '--version'), `${version}\n`)
   t.equal(project.run('node', 'node_modules/holdfast/build/src/main.js', '--version'), `${version}\n`)
   project.add('app.ts')
   compile(project, 'app.ts')
-})
-
-t.test('npm 10 keeps every package that the server needs with --omit=optional', async (t) => {
-  const project = createProject(t).using(installTools(t, 'npm@10'))
-  t.match(project.run('npm', '--version'), /^10\./)
-  project.run('npm', 'install', '--no-audit', '--engine-strict', '--package-lock-only', fullTarball)
-  project.run('npm', 'ci', '--no-audit', '--engine-strict', '--omit=optional')
-  runsCluster(t, project)
 })
 
 for (const manager of ['yarn', 'pnpm'])
@@ -48,7 +40,7 @@ for (const manager of ['yarn', 'pnpm'])
     runsCluster(t, project)
   })
 
-t.test('npm lists the bundled packages', async (t) => {
+t.test('npm lists the packages of the server', async (t) => {
   const project = npmProject
   project.run('npm', 'install', '--no-audit', fullTarball)
   t.match(project.run('npm', 'ls', 'fastify', 'jose'), /fastify@\d[^]*jose@\d/)

@@ -22,7 +22,7 @@ export interface Project {
   run(program: string, ...words: readonly string[]): string
   /** Copies one of programs/ into the project. */
   add(program: string): void
-  /** The same project, with a directory of programs before PATH, such as another version of Node.js. */
+  /** The same project, with a directory of programs before PATH, such as another package manager. */
   using(programs: string): Project
 }
 

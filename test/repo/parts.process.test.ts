@@ -8,11 +8,10 @@ interface Group {
   readonly name: string
   readonly part?: string
   readonly files?: readonly string[]
-  readonly needs?: readonly object[]
   readonly env?: Readonly<Record<string, string>>
 }
 
-const { allGroups, groupsInTiers, groupsOf, sourceOf, testsIn } = await import(join(root, 'scripts/test/files.mjs'))
+const { allGroups, groupsInTiers, sourceOf, testsIn } = await import(join(root, 'scripts/test/files.mjs'))
 const { parts, suites } = await import(join(root, 'scripts/test/suites.mjs'))
 const groups: readonly Group[] = allGroups().filter(({ part }: Group) => part !== undefined)
 
@@ -27,17 +26,6 @@ t.test('the runner rejects a suite without a known part', async (t) => {
     t.throws(allGroups, { message: /The suite new is in no part/ })
     suites.shift()
   }
-})
-
-t.test('a suite that repeats files installs what they need', async (t) => {
-  const incomplete = groups.filter(({ files = [], needs = [] }) => {
-    const owners: readonly Group[] = groupsOf(files.map(sourceOf))
-    return owners.flatMap((owner) => owner.needs ?? []).some((need) => !needs.includes(need))
-  })
-  t.strictSame(
-    incomplete.map(({ name }) => name),
-    [],
-  )
 })
 
 t.test(

@@ -34,7 +34,6 @@ import { checkFlag, readFlags } from '../support/commands/flags.ts'
 import { faultKinds } from './scenario/fault-kinds.ts'
 import { profileNamed } from './scenario/scenario.ts'
 import { printCoreSeed, searchCore } from './core/command.ts'
-import { shortenWarmUp } from './engine/compiler.ts'
 import { printSeed, searchInTurns } from './timed/command.ts'
 import type { SearchName } from './timed/searches.ts'
 import { defaultShares } from './timed/turns.ts'
@@ -108,7 +107,6 @@ process.on('uncaughtException', (error) => {
   console.error(error)
   process.exit(2)
 })
-shortenWarmUp()
 
 if (values.core) runCore()
 else if (values.table) await runSearch('table')

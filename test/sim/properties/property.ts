@@ -3,7 +3,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Test } from 'tap'
 import { checkProperty, fc, shrinking } from '../../support/fast-check.ts'
-import { shortenWarmUp } from '../engine/compiler.ts'
 import { propertyNames } from './checker.ts'
 import type { PropertyName } from './checker.ts'
 import { Coverage } from './coverage.ts'
@@ -45,7 +44,6 @@ export interface SearchOptions {
 }
 
 export async function checkPartitions(root: Test, options: SearchOptions): Promise<void> {
-  shortenWarmUp()
   // The search has its own limits, and so has shrinking.
   root.setTimeout(0)
   shrinking.limitMs = shrinkingLimitMs

@@ -2,12 +2,12 @@
 import t from 'tap'
 import { startTestbed } from '../driver.ts'
 import { runConnectionCases, shortSelection } from './driver.ts'
-import { subjectsOn } from './subjects.ts'
+import { ownSubjects } from './subjects.ts'
 
 t.setTimeout(300_000)
 
 const testbed = await startTestbed(t)
-const { node, cli, blocking } = subjectsOn('oldest')
+const { node, cli, blocking } = ownSubjects()
 const subjects = [node, cli, blocking]
 t.jobs = subjects.length
 for (const subject of subjects)

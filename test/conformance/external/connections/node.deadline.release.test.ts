@@ -3,25 +3,18 @@ import t from 'tap'
 import { startTestbed } from '../driver.ts'
 import { runConnectionCases } from './driver.ts'
 import { runBehindNginx } from './nginx.ts'
-import { subjectsOn } from './subjects.ts'
+import { ownSubjects } from './subjects.ts'
 
 t.setTimeout(1_800_000)
 const timeout = 600_000
 
-const oldest = subjectsOn('oldest')
-const newest = subjectsOn('newest')
+const subjects = ownSubjects()
 
-// The CLI connects through the client, so one runtime is enough for it.
-const subjects = [
-  { ...oldest.node, name: 'the oldest Node.js' },
-  { ...newest.node, name: 'the newest Node.js' },
-  { ...newest.cli, name: 'the CLI on the newest Node.js' },
-]
-for (const subject of subjects)
+for (const subject of [subjects.node, subjects.cli])
   void t.test(`${subject.name} passes every case`, { timeout }, async (t) =>
     runConnectionCases(t, await startTestbed(t), subject),
   )
 
 t.test('the clients outlast a leader kill and a new certificate behind nginx', { timeout }, (t) =>
-  runBehindNginx(t, Object.values(oldest)),
+  runBehindNginx(t, Object.values(subjects)),
 )

@@ -2,12 +2,12 @@
 import t from 'tap'
 import { startTestbed } from '../driver.ts'
 import { runConnectionCases } from './driver.ts'
-import { subjectsOn } from './subjects.ts'
+import { ownSubjects } from './subjects.ts'
 
 t.setTimeout(1_800_000)
 const timeout = 600_000
 
-const { blocking, asyncio } = subjectsOn('newest')
+const { blocking, asyncio } = ownSubjects()
 
 for (const subject of [blocking, asyncio])
   void t.test(`${subject.name} passes every case`, { timeout }, async (t) =>
