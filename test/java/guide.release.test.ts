@@ -110,6 +110,22 @@ t.test('Spring Boot drains before it closes its DataSource', { ...options }, asy
   t.match((await read('jobs/report'))['runs'], [{ state: 'done' }])
 })
 
+t.test('a crash is printed, and ends the program although its work is blocked', { ...options }, async (t) => {
+  const { url } = (await ProcessCluster.start(t, 1)).node('n1')
+  const crash = run([...command, 'Guide', 'crash'], project, { HOLDFAST_ENDPOINTS: url })
+  await t.rejects(crash, { message: /the service has crashed.*has called System\.exit.*leaves lock blocked/s })
+  t.match((await call(`${url}/v1/locks/blocked`, { method: 'GET' })).body['holders'], [Object])
+})
+
+t.test('Spring Boot ends if a thread that the work waits for calls System.exit', { ...options }, async (t) => {
+  const { env } = await startServers(t)
+  const { child } = startProgram(t, [...command, 'Application'], { ...env, CRASH: 'true' })
+  child.stdin.end()
+  t.same(await once(child, 'exit'), [7, null])
+  const { body } = await call(`${env.HOLDFAST_ENDPOINTS}/v1/locks?prefix=orders/partitions/`, { method: 'GET' })
+  t.match(body['locks'], [{ lock: 'orders/partitions/0' }], 'only the blocked work keeps its partition')
+})
+
 t.test('the first program runs in a Gradle project', { ...options }, async (t) => {
   const directory = createProject('gradle', {
     'build.gradle': `plugins { id "application" }\napplication { mainClass = "Invoices" }\n${code(/^repositories/)}`,

@@ -2,6 +2,7 @@ import holdfast.*;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.SmartLifecycle;
@@ -27,7 +28,11 @@ public class Application {
 
 /** A job that first uses the database when stdin ends. */
 record Jobs(JdbcTemplate database) {
+  /** With CRASH, one partition waits for a pool thread that exits. */
   void consume(Partition partition) throws InterruptedException {
+    if (System.getenv("CRASH") != null && partition.partitionNumber() == 0) {
+      CompletableFuture.runAsync(() -> System.exit(7)).join();
+    }
     partition.awaitStop();
   }
 

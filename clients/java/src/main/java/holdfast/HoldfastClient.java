@@ -130,8 +130,7 @@ public interface HoldfastClient extends AutoCloseable {
    *       time}. The rest of the client keeps working meanwhile, because they may need it.
    *   <li>All waits fail with the code {@code closed}, and all other work is told to stop.
    *   <li>The client waits without a limit until the work has returned, and renews its locks
-   *       meanwhile. It does not wait for work that has lost its lock, or has called {@link
-   *       System#exit}.
+   *       meanwhile. It does not wait for work that has lost its lock.
    *   <li>The client waits, for at most its {@linkplain Builder#timeout timeout}, until each {@link
    *       HeldLock} is closed, and the locks are released. It leaves any others to expire, with a
    *       warning.
@@ -142,8 +141,13 @@ public interface HoldfastClient extends AutoCloseable {
    * remains in it, the whole session is left to expire. Close the session first to release that
    * lock.
    *
-   * <p>In the thread of the client's own work or callbacks, this method returns at once, and the
-   * steps run in the background.
+   * <p>In the thread of the client's own work, listeners or callbacks, this method returns at once,
+   * and the steps run in the background.
+   *
+   * <p>Once any thread has called {@link System#exit}, the waits are limited. A run without a drain
+   * time gets 15 seconds to finish, and work that is told to stop gets 15 seconds to return. Work
+   * that has itself called {@code exit} is not awaited. The locks of unfinished work are not
+   * released, and stay renewed until the JVM halts. A signal such as SIGTERM sets no limit.
    */
   @Override
   void close();

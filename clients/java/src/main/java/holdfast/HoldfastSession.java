@@ -68,8 +68,9 @@ public interface HoldfastSession extends StopSignal, AutoCloseable {
    *       background after the client's timeout.
    * </ol>
    *
-   * <p>In the thread of the session's own work, this method returns at once, and the session ends
-   * when all its work has returned.
+   * <p>In the thread of the session's own work or queue listeners, this method returns at once, and
+   * the session ends when all its work has returned. After {@link System#exit}, the wait has the
+   * limit of {@link HoldfastClient#close}.
    *
    * @throws SessionLostException from the first call, if the session is lost
    */

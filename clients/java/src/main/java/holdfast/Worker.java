@@ -38,7 +38,8 @@ public interface Worker extends AutoCloseable {
   /**
    * Stops the worker, and waits regardless of interrupts until its work has returned. It waits for
    * at most the client's timeout for work that has lost its lock, and for the error handler. In the
-   * worker's own work or error handler, it does not wait.
+   * worker's own work or error handler, it does not wait. After {@link System#exit}, all waits for
+   * a worker that is stopped have the limits of {@link HoldfastClient#close}.
    */
   @Override
   void close();

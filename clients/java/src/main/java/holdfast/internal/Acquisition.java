@@ -43,6 +43,9 @@ final class Acquisition {
   /** Whether the current request may be queued, granted or in flight. */
   private boolean mayExist;
 
+  /** Makes the client or the session wait for this acquire when it closes. */
+  private Registration activity = Registration.NONE;
+
   private boolean wasAccepted;
   private @Nullable QueuePosition reportedPosition;
 
@@ -68,7 +71,8 @@ final class Acquisition {
     if (!options.has(Option.MAX_WAIT)) {
       Execution.rejectReentry(engine, names, Mode.requestedBy(body));
     }
-    try (var activity = session == null ? engine.pending.enter() : session.beginAcquire()) {
+    try (var acquiring = session == null ? engine.pending.enter() : session.beginAcquire()) {
+      activity = acquiring;
       while (true) {
         String requestId = Request.newId();
         try {
@@ -197,8 +201,8 @@ final class Acquisition {
       return;
     }
     reportedPosition = position;
-    try (var listening = session == null ? Registration.NONE : session.beginListener()) {
-      listener.accept(position);
+    try (var watching = engine.exits.watch(waiting::isCanceled, activity::close)) {
+      QueueListenerCall.run(engine, session, () -> listener.accept(position));
     } catch (RuntimeException e) {
       engine.log.error("a queue listener failed", e);
     }

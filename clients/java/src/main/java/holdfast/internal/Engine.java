@@ -61,7 +61,7 @@ final class Engine {
       throw invalid;
     }
     work = new RunningWork(loop, log);
-    exits = new ExitWatcher(threads, terminated);
+    exits = new ExitWatcher(this, settings.exitGraceMs);
     shutdown = new Shutdown(this);
   }
 

@@ -60,7 +60,7 @@ final class Execution {
     T value = null;
     Throwable thrown = null;
     try (var running = signal.engine.work.add(signal);
-        var watching = signal.engine.exits.watch(execution::loseToExit);
+        var watching = signal.engine.exits.watch(execution::mustStop, execution::detach);
         var listening = signal.stop.onCancel(_ -> execution.requestInterrupt())) {
       signal.ensureActive();
       value = work.call();
@@ -111,11 +111,18 @@ final class Execution {
     return enclosing().anyMatch(execution -> execution.signal.scope == session.signal.stop);
   }
 
-  private void loseToExit() {
-    signal.loseToExit();
+  /** The thread is also interrupted if only the enclosing work must stop. */
+  private boolean mustStop() {
+    return signal.hasFired() || (outer != null && outer.mustStop());
+  }
+
+  /** Ends all waits for this work. Its other threads may run on, so its locks stay renewed. */
+  private void detach() {
+    signal.stop.cancel(StopReason.EXITING);
     if (holding != null) {
-      holding.keepers.forEach(LockKeeper::leaveSessionToExpire);
+      holding.keepers.forEach(LockKeeper::detach);
     }
+    signal.detached.complete(null);
   }
 
   /** Throws if this thread would wait forever for a lock that its own work holds. */

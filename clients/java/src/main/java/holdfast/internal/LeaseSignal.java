@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import holdfast.HoldfastException;
 import holdfast.StopSignal;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -16,6 +17,9 @@ final class LeaseSignal implements StopSignal {
 
   /** The closing of the client, or the end of the session. */
   final Cancellation scope;
+
+  /** Completes when the {@link ExitWatcher} ends the waits for the work. */
+  final CompletableFuture<Void> detached = new CompletableFuture<>();
 
   /** The work that this signal interrupts. A {@code HeldLock} has none. */
   volatile @Nullable Execution execution;
@@ -52,11 +56,6 @@ final class LeaseSignal implements StopSignal {
       }
     }
     return stop.isCanceled() || scope.isCanceled() || engine.closing.isCanceled();
-  }
-
-  /** Leaves the locks to expire, as a crash would, because other threads of the work may run on. */
-  void loseToExit() {
-    leases.forEach(lease -> lease.lose("", "its work has called System.exit"));
   }
 
   @Override

@@ -105,12 +105,14 @@ final class LockKeeper implements Renewer.Subject {
     sessionUser.close();
   }
 
-  /** Ends the session's wait for work that will never return. Its other threads may run on. */
-  void leaveSessionToExpire() {
+  /** Ends the waits of the client and the session for this lock, which stays renewed. */
+  void detach() {
     if (session != null) {
-      session.leaveToExpire();
-      leaveSession();
+      session.keepOpen();
     }
+    sessionCall.close();
+    sessionUser.close();
+    activity.close();
   }
 
   /**

@@ -43,9 +43,6 @@ final class PartitionWorker {
     final Lease lease;
     final CompletableFuture<Void> returned = new CompletableFuture<>();
 
-    /** Completes if the work calls {@link System#exit}, and therefore never returns. */
-    final CompletableFuture<Void> exited = new CompletableFuture<>();
-
     /** A revoked grant lasts until its deadline, so that the work has time to stop. */
     long revokedUntil;
 
@@ -169,10 +166,7 @@ final class PartitionWorker {
     long began = engine.clock.now();
     var signal = new LeaseSignal(engine, List.of(claim.lease), engine.closing);
     var partition = new Handles.OfPartition(claim.partition, claim.lock, signal);
-    WorkResult<?> result;
-    try (var watching = engine.exits.watch(() -> claim.exited.complete(null))) {
-      result = Execution.run(signal, null, Execution.bind(work, partition));
-    }
+    WorkResult<?> result = Execution.run(signal, null, Execution.bind(work, partition));
     signal.stop.cancel(StopReason.RELEASED);
     long delayMs = recordResult(partition, result, engine.clock.now() - began);
     // The work may have left its thread interrupted.

@@ -5,6 +5,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /**
  * The calls of a client's work that have not returned. Closing waits for those that still hold a
@@ -31,11 +32,13 @@ final class RunningWork {
 
   /** Returns the leases that are still renewed for the work. */
   List<Lease> leases(Predicate<Thread> isSelected) {
+    return renewedAmong(signals(isSelected).flatMap(signal -> signal.leases.stream()).toList());
+  }
+
+  private Stream<LeaseSignal> signals(Predicate<Thread> isSelected) {
     return threads.entrySet().stream()
         .filter(entry -> isSelected.test(entry.getValue()))
-        .flatMap(entry -> entry.getKey().leases.stream())
-        .filter(lease -> !lease.end.isCanceled())
-        .toList();
+        .map(Map.Entry::getKey);
   }
 
   /** Returns the leases, even lost ones, under which the work of a session is running. */
@@ -50,12 +53,16 @@ final class RunningWork {
     return leases.stream().filter(lease -> !lease.end.isCanceled()).toList();
   }
 
-  /** Waits until the work has returned or has lost its locks, or until the limit fires. */
+  /**
+   * Waits until the work has returned, has lost its locks or is detached, or until the limit fires.
+   */
   void await(Predicate<Thread> isSelected, Cancellation limit) {
-    for (Lease lease : leases(isSelected)) {
-      var ended = new CompletableFuture<Void>();
-      lease.end.onCancel(_ -> ended.complete(null));
-      Waits.uninterruptibly(() -> limit.await(ended, Waits.FOREVER_MS));
+    for (LeaseSignal signal : signals(isSelected).toList()) {
+      for (Lease lease : signal.leases) {
+        CompletableFuture<Void> ended = signal.detached.copy();
+        lease.end.onCancel(_ -> ended.complete(null));
+        Waits.uninterruptibly(() -> limit.await(ended, Waits.FOREVER_MS));
+      }
     }
   }
 

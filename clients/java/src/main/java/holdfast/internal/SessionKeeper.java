@@ -5,9 +5,7 @@ import holdfast.internal.StopReason.Loss;
 import holdfast.internal.StopReason.SessionLoss;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
@@ -40,14 +38,13 @@ final class SessionKeeper implements Renewer.Subject {
   /** By token, the locks whose holders have not finished, even if they are lost. */
   private final Map<Long, LockKeeper> locks = new ConcurrentSkipListMap<>();
 
-  private final Set<Thread> threadsInListener = ConcurrentHashMap.newKeySet();
   private final AtomicBoolean hasEnded = new AtomicBoolean();
 
   /** Completes with whether the cluster has closed the session. */
   private final CompletableFuture<Boolean> closed = new CompletableFuture<>();
 
   private final Registration activity;
-  private volatile boolean mustExpire;
+  private volatile boolean staysOpen;
 
   private SessionKeeper(Engine engine, Response opened, Validity validity) {
     this.engine = engine;
@@ -174,13 +171,6 @@ final class SessionKeeper implements Renewer.Subject {
     }
   }
 
-  /** Keeps {@link #close} from waiting for this thread's acquire, until the result is closed. */
-  Registration beginListener() {
-    Thread thread = Thread.currentThread();
-    threadsInListener.add(thread);
-    return () -> threadsInListener.remove(thread);
-  }
-
   /** Makes a new lock follow the session, until the result is closed. */
   Registration add(LockKeeper keeper) {
     long token = keeper.lock.token();
@@ -194,9 +184,9 @@ final class SessionKeeper implements Renewer.Subject {
     return hasEnded.get();
   }
 
-  /** Keeps the session from being closed in the cluster, which would release all its locks. */
-  void leaveToExpire() {
-    mustExpire = true;
+  /** Keeps the session renewed until the JVM halts, because it has detached work. */
+  void keepOpen() {
+    staysOpen = true;
   }
 
   /**
@@ -227,12 +217,12 @@ final class SessionKeeper implements Renewer.Subject {
     signal.stop.cancel(StopReason.SESSION_CLOSED);
     endAfter(calls);
     lease.end.closeOnCancel(engine.loop.schedule(limitMs, this::stopWaitingForWork));
-    if (Execution.isInWorkOf(this) || threadsInListener.contains(Thread.currentThread())) {
+    if (Execution.isInWorkOf(this) || QueueListenerCall.isInListenerOf(this)) {
       return false;
     }
     try (var notice = engine.work.warnIfSlowIn(signal.stop)) {
-      while (!lease.end.isCanceled()) {
-        Waits.uninterruptibly(() -> lease.end.sleep(engine.timeoutMs));
+      while (!lease.end.isCanceled() && !closed.isDone()) {
+        Waits.uninterruptibly(() -> lease.end.await(closed, engine.timeoutMs));
         abandonLostWork();
       }
     }
@@ -256,7 +246,13 @@ final class SessionKeeper implements Renewer.Subject {
   }
 
   private void stopWaitingForWork() {
-    if (!engine.work.leasesIn(signal.stop).isEmpty()) {
+    if (engine.work.leasesIn(signal.stop).isEmpty()) {
+      return;
+    }
+    if (engine.exits.hasFailed()) {
+      keepOpen();
+      end();
+    } else {
       lease.lose(
           "",
           "it is left to expire, because its work was still running when closeWithin() stopped"
@@ -274,6 +270,11 @@ final class SessionKeeper implements Renewer.Subject {
   }
 
   private void end() {
+    if (staysOpen) {
+      activity.close();
+      closed.complete(false);
+      return;
+    }
     if (hasEnded.getAndSet(true)) {
       return;
     }
@@ -281,7 +282,7 @@ final class SessionKeeper implements Renewer.Subject {
       locks.values().forEach(keeper -> keeper.lease.finish());
       Loss loss = lease.finish();
       // An unknown cluster may have been rebuilt, and the ID may now belong to another session.
-      if (mustExpire || (loss != null && cluster.isEmpty())) {
+      if (loss != null && cluster.isEmpty()) {
         closed.complete(false);
         return;
       }

@@ -23,6 +23,7 @@ final class Shutdown {
   private final CompletableFuture<Boolean> closed = new CompletableFuture<>();
 
   private volatile long releaseWaitMs;
+  private volatile boolean hasLimit;
 
   Shutdown(Engine engine) {
     this.engine = engine;
@@ -42,16 +43,20 @@ final class Shutdown {
 
   /** Limits the drain, and then the remaining waits, even if closing has begun. */
   void limit(long limitMs) {
+    hasLimit = true;
     releaseWaitMs = limitMs;
     engine.loop.schedule(limitMs, () -> drainLimit.cancel(StopReason.CLOSED));
     engine.closing.onCancel(
         reason -> engine.loop.schedule(limitMs, () -> waitLimit.cancel(reason)));
   }
 
+  boolean hasLimit() {
+    return hasLimit;
+  }
+
   /** Returns whether the client is closed, and has released all its locks. */
   boolean close() {
-    if (engine.threads.includesCurrentThread() || Execution.isInWorkOf(engine)) {
-      // This thread would wait for itself.
+    if (wouldWaitForItself()) {
       Thread closer = engine.threads.newThread("close", this::closeOnce);
       closer.setDaemon(false);
       closer.start();
@@ -60,6 +65,12 @@ final class Shutdown {
       Waits.awaitUninterruptibly(closed, Waits.FOREVER_MS);
     }
     return closed.getNow(false);
+  }
+
+  private boolean wouldWaitForItself() {
+    return engine.threads.includesCurrentThread()
+        || Execution.isInWorkOf(engine)
+        || QueueListenerCall.isInListenerOf(engine);
   }
 
   private void closeOnce() {
@@ -73,12 +84,20 @@ final class Shutdown {
       engine.work.await(_ -> true, waitLimit);
     }
     boolean hasReleasedAll = awaitReleases();
+    if (hasReleasedAll || !engine.exits.hasFailed()) {
+      terminate();
+    } else {
+      // The JVM is about to halt. Until then, the client renews what is still held.
+      engine.log.flush();
+    }
+    closed.complete(hasReleasedAll);
+  }
 
+  private void terminate() {
     engine.terminated.cancel(StopReason.CLOSED);
     engine.transport.close();
     engine.log.flush();
     engine.threads.close();
-    closed.complete(hasReleasedAll);
   }
 
   private boolean awaitReleases() {
@@ -103,11 +122,13 @@ final class Shutdown {
   private boolean warnOfHeldLocks() {
     List<Lease> working = engine.work.leases(_ -> true);
     if (!working.isEmpty()) {
+      String when =
+          engine.exits.hasFailed()
+              ? "after System.exit. The renewals continue until the JVM halts"
+              : "when closeWithin() stopped waiting. Call close(), or pass a longer limit";
       engine.log.warn(
-          "the client leaves "
-              + Lease.describe(working)
-              + " to expire, because the work was still running when closeWithin() stopped"
-              + " waiting. Call close(), or pass a longer limit");
+          "the client leaves %s to expire, because the work was still running %s"
+              .formatted(Lease.describe(working), when));
     }
     List<Lease> forgotten = List.copyOf(heldByHand);
     if (!forgotten.isEmpty()) {

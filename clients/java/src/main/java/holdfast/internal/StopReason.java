@@ -9,6 +9,7 @@ sealed interface StopReason {
   StopReason CLOSED = new Orderly("closed", "the client is closed");
   StopReason SESSION_CLOSED = new Orderly("closed", "the session is closed");
   StopReason WORKER_STOPPED = new Orderly("closed", "the worker is stopped");
+  StopReason EXITING = new Orderly("closed", "the program has called System.exit");
   StopReason MOVED = new Orderly("moved", "the partition moves to another worker");
   StopReason RELEASED = new Orderly("released", "the lock is released");
   StopReason INTERRUPTED = new Orderly("aborted", "the thread was interrupted");

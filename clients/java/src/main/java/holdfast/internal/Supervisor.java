@@ -50,6 +50,7 @@ final class Supervisor implements Worker {
   private final CompletableFuture<Void> termination = new CompletableFuture<>();
   private volatile @Nullable HoldfastException fatalError;
   private volatile boolean lacksThreads;
+  private Registration lifetime = Registration.NONE;
   private Registration drain = Registration.NONE;
   private List<String> warnings = List.of();
   private boolean wasAccepted;
@@ -67,7 +68,7 @@ final class Supervisor implements Worker {
    * worker.
    */
   Worker start(Task main) {
-    Registration activity = engine.pending.enter();
+    lifetime = engine.pending.enter();
     try {
       if (kind == Kind.SCHEDULER) {
         drain = engine.drains.enter();
@@ -75,15 +76,16 @@ final class Supervisor implements Worker {
       stopping.follow(kind == Kind.OBSERVER ? engine.closing : engine.draining);
       stopping.throwIfCanceled();
       stopping.onCancel(_ -> wake());
-      Runnable end = () -> end(activity);
-      Thread thread = engine.threads.newThread(description, () -> runThen(main, end));
+      Task watched = watched(main, Registration.NONE);
+      Runnable end = this::end;
+      Thread thread = engine.threads.newThread(description, () -> runThen(watched, end));
       thread.setDaemon(false);
       thread.start();
       return this;
     } catch (RuntimeException | Error e) {
       stop();
       endDrain();
-      activity.close();
+      lifetime.close();
       throw e;
     }
   }
@@ -94,11 +96,11 @@ final class Supervisor implements Worker {
     drained.complete(null);
   }
 
-  private void end(Registration activity) {
+  private void end() {
     stop();
     endDrain();
     // Closing the client does not wait for work that has lost its lock.
-    activity.close();
+    lifetime.close();
     Waits.uninterruptibly(() -> engine.terminated.await(tasks.shutDown(), Waits.FOREVER_MS));
     engine.log.flush();
     ended.complete(null);
@@ -118,12 +120,7 @@ final class Supervisor implements Worker {
   @Nullable OutOfMemoryError spawn(Task task, Runnable next) {
     Registration activity = tasks.enter();
     try {
-      Task watched =
-          () -> {
-            try (var watching = engine.exits.watch(activity::close)) {
-              task.run();
-            }
-          };
+      Task watched = watched(task, activity);
       Runnable body =
           () -> {
             try (activity) {
@@ -138,6 +135,30 @@ final class Supervisor implements Worker {
         postpone(next, noThread);
       }
       return noThread;
+    }
+  }
+
+  /** Returns a task that does not keep the worker from ending after {@link System#exit}. */
+  private Task watched(Task task, Registration activity) {
+    return () -> {
+      try (var watching = engine.exits.watch(this::mustEnd, () -> detach(activity))) {
+        task.run();
+      }
+    };
+  }
+
+  private boolean mustEnd() {
+    return kind == Kind.SCHEDULER ? drained.isDone() : stopping.isCanceled();
+  }
+
+  /**
+   * Only a scheduler's main loop is sure to return now. An observer's calls the listener, and that
+   * of partitions keeps renewing them.
+   */
+  private void detach(Registration activity) {
+    activity.close();
+    if (kind != Kind.SCHEDULER) {
+      stopping.onCancel(_ -> engine.threads.callBack(this::end));
     }
   }
 
@@ -220,7 +241,11 @@ final class Supervisor implements Worker {
     try {
       errors.post(() -> {
         try (activity) {
-          runOwn(() -> callHandler(handler, error));
+          runOwn(() -> {
+            try (var watching = engine.exits.watch(this::mustEnd, activity::close)) {
+              callHandler(handler, error);
+            }
+          });
         }
       });
     } catch (OutOfMemoryError e) {
@@ -326,7 +351,7 @@ final class Supervisor implements Worker {
       }
       engine.work.await(ownThreads::contains, engine.terminated);
     }
-    // No lock depends on the rest. An error handler may be waiting for this thread, in System.exit.
+    // No lock depends on the rest, and an error handler may be waiting for this thread.
     if (!Waits.awaitUninterruptibly(ended, engine.timeoutMs)) {
       warn("its error handler, or work that has lost its lock, has not returned");
     }

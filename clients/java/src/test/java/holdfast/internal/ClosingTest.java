@@ -2,19 +2,23 @@ package holdfast.internal;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import holdfast.Election;
 import holdfast.Grant;
 import holdfast.HoldfastClient;
+import holdfast.HoldfastException;
 import holdfast.ScheduledJob;
 import holdfast.Work;
 import holdfast.Worker;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -22,6 +26,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** What closing waits for. */
 class ClosingTest extends NodeFixture {
@@ -44,10 +49,6 @@ class ClosingTest extends NodeFixture {
 
   private ScheduledJob dueJob(HoldfastClient owner) {
     return owner.scheduledJob(name, "@yearly").withCatchUp(Duration.ofDays(400));
-  }
-
-  private String runState() throws Exception {
-    return node.read("/v1/jobs/" + Names.encode(name)).objects("runs").getFirst().text("state");
   }
 
   @Test
@@ -105,7 +106,7 @@ class ClosingTest extends NodeFixture {
       TestNode.until(() -> log.count(name + " to finish before stopping. Set withDrain") == 1);
       batch.close();
       closed.get();
-      assertEquals("done", runState());
+      assertEquals("done", node.runState(name));
     }
   }
 
@@ -121,7 +122,7 @@ class ClosingTest extends NodeFixture {
     Future<?> closed = inThread(Executors.callable(client::close));
     client.closeWithin(Duration.ofMillis(100));
     closed.get();
-    assertNotEquals("done", runState());
+    assertNotEquals("done", node.runState(name));
   }
 
   @Test
@@ -130,6 +131,65 @@ class ClosingTest extends NodeFixture {
       client.election(name).withMaxHold(Duration.ofSeconds(1)).start(batch);
       batch.started.take();
       client.close();
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void closingFromAQueueListenerWithdrawsTheRequest(boolean isInSession) throws Exception {
+    // No wait may end merely because the timeout has passed.
+    HoldfastClient closing = settings().timeout(Duration.ofHours(1)).build();
+    try (var held = client.mutex(name).acquire()) {
+      var lock =
+          isInSession ? closing.openSession(Duration.ofHours(1)).mutex(name) : closing.mutex(name);
+      var waiter = inThread(lock.withQueueListener(_ -> closing.close())::acquire);
+      Throwable failure = assertThrows(ExecutionException.class, waiter::get).getCause();
+      assertEquals("closed", assertInstanceOf(HoldfastException.class, failure).code());
+      assertTrue(closing.closeWithin(Duration.ofHours(1)));
+      assertEquals(0, client.inspect(name).queueLength());
+    }
+  }
+
+  @Test
+  void queueListenerWaitsForTheClosingOfAnotherClient() throws Exception {
+    HoldfastClient other = settings().build();
+    var hasClosed = new CompletableFuture<Boolean>();
+    var waiter =
+        client
+            .mutex(name)
+            .withQueueListener(_ -> hasClosed.complete(other.closeWithin(Duration.ofHours(1))));
+    try (var held = client.mutex(name).acquire()) {
+      var _ = inThread(() -> waiter.callLocked(Grant::token));
+      assertTrue(hasClosed.get());
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"candidate's queue listener", "observer", "error handler", "onStop"})
+  void closingFromACallbackDoesNotWaitForIt(String callback) throws Exception {
+    HoldfastClient closing = settings().timeout(Duration.ofHours(1)).build();
+    var returned = new CompletableFuture<Boolean>();
+    Runnable close = () -> returned.complete(closing.closeWithin(Duration.ofHours(1)));
+    try (var held = client.mutex(name).acquire()) {
+      Election taken = closing.election(name);
+      Election free = closing.election(name + "/free");
+      switch (callback) {
+        case "observer" -> taken.observe(_ -> close.run());
+        case "error handler" ->
+            free.withErrorHandler(_ -> close.run())
+                .start(_ -> {
+                  throw new IllegalStateException("the work fails");
+                });
+        case "onStop" ->
+            free.withMaxHold(Duration.ofSeconds(1))
+                .start(term -> {
+                  term.onStop(_ -> close.run());
+                  term.awaitStop();
+                });
+        default -> taken.withQueueListener(_ -> close.run()).start(Grant::awaitStop);
+      }
+      assertFalse(returned.get());
+      assertTrue(closing.closeWithin(Duration.ofHours(1)));
     }
   }
 
@@ -146,19 +206,8 @@ class ClosingTest extends NodeFixture {
   })
   void hookDoesNotWaitForWorkThatExits(String recipe, String hook, String moment) throws Exception {
     Process program =
-        new ProcessBuilder(
-                Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-                "-XX:TieredStopAtLevel=1",
-                "-cp",
-                System.getProperty("java.class.path"),
-                ExitingProgram.class.getName(),
-                node.url,
-                recipe + "-" + hook + "-" + moment,
-                recipe,
-                hook,
-                moment)
-            .redirectErrorStream(true)
-            .start();
+        startProgram(
+            ExitingProgram.class, recipe + "-" + hook + "-" + moment, recipe, hook, moment);
     try {
       assertTrue(program.waitFor(1, TimeUnit.MINUTES), "the program has not exited");
       List<String> output = program.inputReader().lines().toList();

@@ -1,7 +1,9 @@
 package holdfast.internal;
 
 import holdfast.HoldfastClient;
+import java.io.IOException;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.Callable;
@@ -45,6 +47,17 @@ abstract class NodeFixture {
 
   Settings settings() {
     return new Settings(Map.of("HOLDFAST_ENDPOINTS", node.url));
+  }
+
+  /** Starts a JVM whose first argument is the node's URL, and whose output includes its stderr. */
+  Process startProgram(Class<?> main, String... arguments) throws IOException {
+    String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
+    String classPath = System.getProperty("java.class.path");
+    var builder =
+        new ProcessBuilder(
+            java, "-XX:TieredStopAtLevel=1", "-cp", classPath, main.getName(), node.url);
+    builder.command().addAll(List.of(arguments));
+    return builder.redirectErrorStream(true).start();
   }
 
   static <T> Future<T> inThread(Callable<T> task) {

@@ -71,6 +71,10 @@ final class TestNode implements AutoCloseable {
         .toList();
   }
 
+  String runState(String job) throws IOException, InterruptedException {
+    return read("/v1/jobs/" + Names.encode(job)).objects("runs").getFirst().text("state");
+  }
+
   void awaitQueue(String lock, int length) throws Exception {
     until(() -> read(Names.lockPath(lock)).number("queueLength") == length);
   }
