@@ -31,13 +31,15 @@ type Client struct {
 	serving phase // Its end stops leaders, partitions and the requests of schedules.
 	open    phase // Its end stops all other waits and work.
 	running phase // Its end stops renewals, releases and withdrawals.
-	// Only CloseWithin ends these, when its limit has passed.
+	// These end when the limit of CloseWithin has passed. A panic limits only the first.
 	draining   phase
 	waiting    phase
 	closeLimit atomic.Int64 // a time.Duration
 
 	closed   chan struct{} // closed when closeErr is set
 	closeErr error
+	// isOverdue says that a panic has waited in vain for Close.
+	isOverdue atomic.Bool
 
 	mu      sync.Mutex     // orders additions to drains and pending before the waits of Close
 	drains  sync.WaitGroup // schedules, until their drain has ended

@@ -64,8 +64,21 @@ func limit(parent, bound context.Context) (context.Context, context.CancelCauseF
 // continue in the background. Any other goroutine that the work waits for must write
 // "go client.Close()".
 //
+// During a panic, Close logs the panic at once, and limits its waits so that the process
+// can end. Runs without a [Drain] time get 15 seconds, and work that is told to stop gets
+// another 15. Close then returns an error, and the steps continue in the background.
+//
 // Close stops all goroutines of the client, and may be called more than once.
 func (c *Client) Close() error {
+	if c.delaysPanic() {
+		resume := logPanic(c.log, recover())
+		defer resume()
+	}
+	return c.close(panicGrace)
+}
+
+// close begins to close the client, and waits for the end. The grace period applies to a panic.
+func (c *Client) close(grace time.Duration) error {
 	if isClosed(c.closed) {
 		return nil
 	}
@@ -78,6 +91,9 @@ func (c *Client) Close() error {
 	if c.work.includesCaller() {
 		return nil
 	}
+	if isPanicking() {
+		return c.awaitCloseInPanic(grace)
+	}
 	<-c.closed
 	return c.closeErr
 }
@@ -88,18 +104,30 @@ func (c *Client) Close() error {
 //
 // The lock of work that still runs is then no longer renewed, so another holder can get
 // it while that work continues. End the process when CloseWithin returns an error.
+//
+// During a panic, work that is told to stop gets at most 15 seconds, and its lock stays renewed.
 func (c *Client) CloseWithin(limit time.Duration) error {
+	if c.delaysPanic() {
+		resume := logPanic(c.log, recover())
+		defer resume()
+	}
 	c.closeLimit.Store(int64(limit))
+	abandonsWork := !isPanicking()
 	go func() {
-		if !isClosedWithin(c.open.Done(), limit) {
-			c.draining.end()
-			<-c.open.Done()
-		}
-		if !isClosedWithin(c.closed, limit) {
+		c.limitDrain(limit)
+		if abandonsWork && !isClosedWithin(c.closed, limit) {
 			c.waiting.end()
 		}
 	}()
-	return c.Close()
+	return c.close(min(limit, panicGrace))
+}
+
+// limitDrain sets the drain time of the schedules that have no Drain, and waits for all drains.
+func (c *Client) limitDrain(limit time.Duration) {
+	if !isClosedWithin(c.open.Done(), limit) {
+		c.draining.end()
+		<-c.open.Done()
+	}
 }
 
 // shutDown takes the steps of Close after the first.
@@ -270,6 +298,6 @@ func isClosedWithin(c <-chan struct{}, d time.Duration) bool {
 	case <-c:
 		return true
 	case <-time.After(d):
-		return false
+		return isClosed(c) // A select chooses at random if both are ready.
 	}
 }

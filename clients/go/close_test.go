@@ -196,3 +196,33 @@ func TestMessagesNameOnlyAFewLocks(t *testing.T) {
 	}
 	wantEqual(t, "list", listLocks(locks), "lock a, lock b, lock c, lock d, lock e and 2 more")
 }
+
+func TestCloseInACallbackDoesNotWaitForItsOwnCall(t *testing.T) {
+	for name, call := range map[string]func(*scriptedWorker, *Client, func()) error{
+		"OnQueued": func(w *scriptedWorker, c *Client, callback func()) error {
+			w.change(func(s *fakeState) {
+				s.holder, s.expiry, s.extraFields = "rival", time.Now().Add(time.Hour), object{"position": 1}
+			})
+			return c.WithLock(w.ctx, "lock", succeed, OnQueued(func(QueuePosition) { callback() }))
+		},
+		"OnError of Lead": func(w *scriptedWorker, c *Client, callback func()) error {
+			return c.Lead(w.ctx, "lock", func(context.Context, *Lock) error { return errWork }, OnError(func(error) { callback() }))
+		},
+		"OnError of Partitions": func(w *scriptedWorker, c *Client, callback func()) error {
+			w.assign(granted(7, "run"))
+			return c.Partitions(w.ctx, "group", Count(8), func(context.Context, *Lock) error { return errWork }, OnError(func(error) { callback() }))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateWorker(t, func(t *testing.T, w *scriptedWorker) {
+				c := w.client(Config{}, "a")
+				ended := inBackground(func() error { return call(w, c, func() { w.errs.add(c.Close()) }) })
+				advance(time.Second)
+				wantEqual(t, "ended calls", len(ended), 1)
+				wantErr(t, <-ended, ErrClosed)
+				w.wantErrs(nil)
+				wantErr(t, c.Close(), nil)
+			})
+		})
+	}
+}

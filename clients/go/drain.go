@@ -12,8 +12,9 @@ import (
 // context has ended, or the client is closed. The work is then told to stop, and
 // another client repeats its run. Drain(0) tells it to stop at once.
 //
-// By default there is no limit. Set one below the grace period of your supervisor if a
-// run can outlast that, because a run that is killed uses up an attempt.
+// By default there is no limit, except that a panic waits only 15 seconds. Set one below
+// the grace period of your supervisor if a run can outlast that, because a run that is
+// killed uses up an attempt.
 func Drain(d time.Duration) Option {
 	return func(o *options) error {
 		o.drain = &d

@@ -42,6 +42,7 @@ type Lock struct {
 	releaseErr   error
 	addedAt      time.Time    // to its session
 	revision     atomic.Int64 // of the last Proclaim
+	isOverdue    atomic.Bool  // for a session's lease: whether a panic has waited in vain for its Close
 
 	mu      sync.Mutex
 	isDone  bool       // see MarkDone

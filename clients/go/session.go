@@ -181,7 +181,19 @@ func (s *Session) options(opts []Option) []Option {
 //
 // In the goroutine of the session's own work, Close returns at once, and the session ends
 // when all its work has returned. Close may be called more than once.
+//
+// During a panic, Close logs the panic at once, and waits for at most 15 seconds. It then
+// returns an error, and the steps continue in the background.
 func (s *Session) Close() error {
+	if s.delaysPanic() {
+		resume := logPanic(s.client.log, recover())
+		defer resume()
+	}
+	return s.close(panicGrace)
+}
+
+// close begins to close the session, and waits for the end. The grace period applies to a panic.
+func (s *Session) close(grace time.Duration) error {
 	s.mu.Lock()
 	s.state = max(s.state, sessionClosing)
 	s.mu.Unlock()
@@ -191,12 +203,20 @@ func (s *Session) Close() error {
 	if s.client.work.includesCallerIn(s) {
 		return nil
 	}
+	if isPanicking() {
+		return s.awaitCloseInPanic(grace)
+	}
+	s.awaitEnd()
+	return s.lease.releaseErr
+}
+
+// awaitEnd waits until a closing session is closed in the cluster, or is left to expire.
+func (s *Session) awaitEnd() {
 	notice := time.AfterFunc(slowClose, func() { s.client.warnOfSlowWork(renewedAmong(s.client.work.locksIn(s))) })
 	defer notice.Stop()
 	for !isClosedWithin(s.lease.settled, s.client.timeout) {
 		s.abandonLostWork()
 	}
-	return s.lease.releaseErr
 }
 
 // abandonLostWork leaves the session to expire if all its remaining work has lost its locks.
@@ -211,13 +231,23 @@ func (s *Session) abandonLostWork() {
 // CloseWithin is like [Session.Close], but waits for work only until the limit. The session
 // is then no longer renewed, so other holders can get its locks while that work continues.
 // End the process when CloseWithin returns a [LostError].
+//
+// During a panic, the work gets at most 15 seconds, and the session stays renewed.
 func (s *Session) CloseWithin(limit time.Duration) error {
-	go func() {
-		if !isClosedWithin(s.lease.renewing.Done(), limit) && len(s.client.work.locksIn(s)) > 0 {
-			s.lease.loseUnlessFinished("", "it is left to expire, because its work was still running when CloseWithin stopped waiting")
-		}
-	}()
-	return s.Close()
+	if s.delaysPanic() {
+		resume := logPanic(s.client.log, recover())
+		defer resume()
+	}
+	if !isPanicking() {
+		go s.abandonWorkAfter(limit)
+	}
+	return s.close(min(limit, panicGrace))
+}
+
+func (s *Session) abandonWorkAfter(limit time.Duration) {
+	if !isClosedWithin(s.lease.renewing.Done(), limit) && len(s.client.work.locksIn(s)) > 0 {
+		s.lease.loseUnlessFinished("", "it is left to expire, because its work was still running when CloseWithin stopped waiting")
+	}
 }
 
 // allLocks yields the locks whose holders have not finished.
