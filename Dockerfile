@@ -4,6 +4,7 @@ ARG NODE_IMAGE=docker.io/library/node:26-bookworm-slim
 FROM ${NODE_IMAGE} AS build
 WORKDIR /source
 COPY package.json package-lock.json .npmrc ./
+COPY scripts/pack/package.json scripts/pack/
 RUN npm ci --ignore-scripts
 COPY . .
 RUN node scripts/prepare.mjs && node scripts/pack/copy-program.mjs /opt/holdfast

@@ -20,12 +20,12 @@ export HOLDFAST_FOLDER=${HOLDFAST_FOLDER:-$root/.holdfast}
 # A failed build leaves this bundle alone, so `down` works while the source does not compile.
 program=$root/build/bundled/local/main.js
 
-setup() {
+setup() { node "$root/scripts/setup.mjs" "$@"; }
+
+require_node() {
   local version
-  version=$(node --version 2>/dev/null) || fail 'Node.js 20.20 or later is required'
-  [[ $version =~ ^v([0-9]+)\.([0-9]+) ]] && ((BASH_REMATCH[1] * 100 + BASH_REMATCH[2] >= 2020)) ||
-    fail "Node.js 20.20 or later is required, but found $version"
-  node "$root/scripts/setup.mjs" "$@"
+  version=$(node --version 2>/dev/null) || fail 'Node.js 26 or later is required'
+  [[ $version =~ ^v([0-9]+) ]] && ((BASH_REMATCH[1] >= 26)) || fail "Node.js 26 or later is required, but found $version"
 }
 
 verb=
@@ -39,12 +39,16 @@ case $verb in
     cat "$root/src/local/script/usage.txt" >&2
     exit 2
     ;;
+esac
+
+require_node
+case $verb in
   up | restore | start | add | replace)
     # A node that joins running nodes uses their build.
     [[ -d $HOLDFAST_FOLDER && -f $program && -f $root/build/bundled/node/start.js ]] &&
-      node "$program" is-running || setup
+      node "$program" is-running || setup --for-cluster
     ;;
-  restart) setup || fail 'the build failed, so no node was restarted' ;;
+  restart) setup --for-cluster || fail 'the build failed, so no node was restarted' ;;
   *) [[ -f $program ]] || setup --local-cluster-only ;;
 esac
 exec node "$program" "$@"

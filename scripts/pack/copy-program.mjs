@@ -1,8 +1,8 @@
 // Copies the build and its installed production dependencies into a directory, for the container image and the Debian
 // package. Usage, from the repository root after a build: `node scripts/pack/copy-program.mjs DIRECTORY`.
-import { chmodSync, cpSync, existsSync, readFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { chmodSync, cpSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { cliDirectory, writeCodeCaches } from './program-bundles.mjs'
 
 const own = ['package.json', 'LICENSE', 'build/src', 'build/bundled', 'src/console']
@@ -23,16 +23,23 @@ const unneeded = [
   /\/classic-level\/deps\/.*\.\w+$/,
 ]
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) copyProgram(process.argv[2])
+if (import.meta.main) copyProgram(process.argv[2])
 
 /** `node` is the Node.js binary that will run the copy. */
 export function copyProgram(directory, node = process.execPath) {
-  const { packages } = JSON.parse(readFileSync('package-lock.json', 'utf8'))
-  const dependencies = Object.entries(packages)
-    .filter(([path, { dev, optional }]) => path !== '' && !dev && (!optional || existsSync(path)))
-    .map(([path]) => path)
   const filter = (path) => !unneeded.some((pattern) => pattern.test(path))
-  for (const path of [...own, ...dependencies]) cpSync(path, join(directory, path), { recursive: true, filter })
+  for (const path of [...own, ...installedDependencies()])
+    cpSync(path, join(directory, path), { recursive: true, filter })
   for (const cli of ['build/src/cli', cliDirectory]) chmodSync(join(directory, cli, 'main.js'), 0o755)
   writeCodeCaches(directory, node)
+}
+
+/**
+ * The directories of the packages that the root package needs, without the build tools of the workspace.
+ * @returns {string[]}
+ */
+function installedDependencies() {
+  const direct = ':root > .prod:not(.workspace)'
+  const packages = JSON.parse(execFileSync('npm', ['query', `${direct}, ${direct} *`], { encoding: 'utf8' }))
+  return packages.map(({ location }) => location)
 }

@@ -141,8 +141,9 @@ async function runPaths(paths, flags) {
 
   const needs = new Set(selected.flatMap((group) => group.needs).filter((need) => need.obstacle() === null))
   const steps = new Set(selected.flatMap(({ before }) => before ?? []))
-  // Otherwise, a file that starts a node or the CLI updates the build itself, also on each run of --watch.
-  const status = needs.size > 0 || steps.size > 0 ? build() : build('--no-compile')
+  // A file that starts a node or the CLI updates an existing build itself, also on each run of --watch.
+  const needsBuild = needs.size > 0 || steps.size > 0 || !existsSync('build/programs.stamp')
+  const status = needsBuild ? build() : build('--no-compile')
   if (status !== 0) return status
   for (const need of needs) await tryToInstall(need)
   for (const step of steps) await step()

@@ -27,6 +27,17 @@ t.test('down works while the source does not compile, with and without an earlie
   }
 })
 
+t.test('the script names the Node.js that it needs, before it runs anything with an older one', async (t) => {
+  const { elsewhere, environment } = await prepareScript(t)
+  writeFileSync(join(elsewhere, 'node'), '#!/bin/sh\necho v24.11.0\n', { mode: 0o755 })
+  const env = { ...environment, PATH: `${elsewhere}:${process.env['PATH']}` }
+  for (const verb of ['up', 'status'])
+    t.match(spawnSync('bash', [script, verb], { env, encoding: 'utf8' }), {
+      status: 1,
+      stderr: /^cluster\.sh: Node\.js 26 or later is required, but found v24\.11\.0\n$/,
+    })
+})
+
 t.test('the nodes that the script of 1.3.0 has started are shown and stopped', async (t) => {
   const { elsewhere, pids, run, runWith, status } = await prepareScript(t)
   const checkout = join(elsewhere, 'checkout')

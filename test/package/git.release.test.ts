@@ -8,16 +8,7 @@ import { splitsLocalCluster } from './local-cluster.ts'
 import { createProject, installTools, version } from './projects.ts'
 import type { Project } from './projects.ts'
 
-const builders = [
-  'typescript',
-  'esbuild',
-  '@types/node',
-  'typebox',
-  'preact',
-  'htm',
-  'swagger-ui-dist',
-  'wasmoon-lua5.1',
-]
+const builders = ['typescript', '@types/node', 'typebox']
 
 const checkout = createProject(t)
 

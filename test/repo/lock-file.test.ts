@@ -7,6 +7,8 @@ import { read } from './sources.ts'
 
 interface LockedPackage {
   readonly resolved?: string
+  /** Whether `resolved` is the directory of a workspace. */
+  readonly link?: boolean
   readonly engines?: { readonly node?: string }
 }
 
@@ -23,7 +25,7 @@ function pathsWhere(matches: (locked: LockedPackage) => boolean): readonly strin
 }
 
 t.test('the lock file names no registry', async (t) => {
-  const offenders = pathsWhere(({ resolved }) => resolved !== undefined)
+  const offenders = pathsWhere(({ resolved, link }) => resolved !== undefined && link !== true)
   t.strictSame(offenders, [])
 })
 

@@ -1,6 +1,6 @@
-// Tests how scripts/setup.mjs installs packages and excludes other builds, in a checkout with one local package.
+// Tests how scripts/setup.mjs installs packages and excludes other builds, in a checkout with a few local packages.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -13,9 +13,10 @@ import { node } from './run-node.ts'
 function createCheckout(t: Test) {
   const cwd = temporaryDirectory(t)
   cpSync(join(root, 'scripts'), join(cwd, 'scripts'), { recursive: true, dereference: true })
+  writeFileSync(join(cwd, 'package-lock.json'), '{ "packages": {} }')
   const env = { PATH: process.env['PATH'], HOME: cwd, npm_config_offline: 'true' }
-  const setUp = (variables = {}) =>
-    spawnSync(process.execPath, ['scripts/setup.mjs', '--no-compile'], {
+  const setUp = (variables = {}, flag = '--no-compile') =>
+    spawnSync(process.execPath, ['scripts/setup.mjs', flag], {
       cwd,
       env: { ...env, ...variables },
       encoding: 'utf8',
@@ -34,8 +35,7 @@ function createCheckout(t: Test) {
 
 function markAsInstalled(cwd: string): void {
   mkdirSync(join(cwd, 'node_modules'))
-  writeFileSync(join(cwd, 'node_modules/.package-lock.json'), '')
-  writeFileSync(join(cwd, 'package-lock.json'), '{ "packages": {} }')
+  writeFileSync(join(cwd, 'node_modules/.package-lock.json'), '{}')
 }
 
 t.test('development and optional packages are installed although npm is told to omit them', async (t) => {
@@ -52,6 +52,62 @@ t.test('development and optional packages are installed although npm is told to 
   t.same(readdirSync(join(cwd, 'node_modules')), ['.package-lock.json', 'binary', 'compiler'])
 })
 
+/** Returns a checkout that is set up for a cluster, and has one package of each kind. */
+function createClusterCheckout(t: Test) {
+  const { cwd, env, setUp } = createCheckout(t)
+  for (const name of ['server', 'bundler', 'tester']) {
+    const directory = temporaryDirectory(t)
+    mkdirSync(join(directory, 'package'))
+    writeFileSync(join(directory, 'package/package.json'), JSON.stringify({ name, version: '1.0.0' }))
+    writeFileSync(join(directory, 'package/index.js'), '')
+    execFileSync('tar', ['-czf', join(cwd, `${name}.tgz`), 'package'], { cwd: directory })
+  }
+  const manifest = {
+    workspaces: ['scripts/pack'],
+    dependencies: { server: 'file:server.tgz' },
+    devDependencies: { tester: 'file:tester.tgz' },
+  }
+  const tools = { name: 'tools', dependencies: { bundler: 'file:../../bundler.tgz' } }
+  writeFileSync(join(cwd, 'package.json'), JSON.stringify(manifest))
+  writeFileSync(join(cwd, 'scripts/pack/package.json'), JSON.stringify(tools))
+  execFileSync('npm', ['install', '--package-lock-only', '--no-audit'], { cwd, env })
+  // This checkout has no source to build.
+  writeFileSync(
+    join(cwd, 'scripts/build.mjs'),
+    'export function buildPrograms() {}\nexport function buildDeclarations() {}',
+  )
+  t.match(setUp({}, '--for-cluster'), { status: 0 })
+  return { cwd, setUp, packages: join(cwd, 'node_modules') }
+}
+
+t.test(
+  'a cluster gets no development packages, and adding them replaces no file that its nodes may load',
+  async (t) => {
+    const { cwd, setUp, packages } = createClusterCheckout(t)
+    t.same(readdirSync(packages), ['.package-lock.json', 'bundler', 'server', 'tools'])
+    const files = ['package-lock.json', 'node_modules/server/index.js', 'node_modules/bundler/index.js']
+    const changeTimes = () => files.map((file) => statSync(join(cwd, file), { bigint: true }).ctimeNs)
+    const before = changeTimes()
+    t.match(setUp(), { status: 0 })
+    t.ok(existsSync(join(packages, 'tester/index.js')))
+    t.same(changeTimes(), before)
+    for (const flag of ['--for-cluster', '--no-compile'])
+      t.match(setUp({}, flag), { status: 0, stderr: /^$/ }, `${flag} installs nothing more`)
+  },
+)
+
+t.test('a package that a killed installation has partly extracted is installed again', async (t) => {
+  const { setUp, packages } = createClusterCheckout(t)
+  mkdirSync(join(packages, 'tester'))
+  writeFileSync(join(packages, 'tester/package.json'), JSON.stringify({ name: 'tester', version: '1.0.0' }))
+  t.match(setUp(), { status: 0 })
+  t.ok(existsSync(join(packages, 'tester/index.js')))
+  rmSync(join(packages, 'server/index.js'))
+  writeFileSync(join(packages, '.package-lock.json'), '{ "packages": {')
+  t.match(setUp({}, '--for-cluster'), { status: 0 })
+  t.ok(existsSync(join(packages, 'server/index.js')))
+})
+
 t.test('the setup names npm if it is missing, cannot be executed, or is killed', async (t) => {
   const { cwd, setUp } = createCheckout(t)
   t.match(setUp({ PATH: cwd }), { status: 1, stderr: /cannot run npm: it is not installed, or not in PATH/ })
@@ -66,11 +122,11 @@ t.test('the runner names a program that cannot start, and goes on', async (t) =>
     import { runSuites } from './scripts/test/runner.mjs'
     import { run } from './scripts/system-packages.mjs'
     const needs = [{ obstacle: () => null, install: () => run('missing-installer') }]
-    const suites = [{ name: 'a', program: 'a.js', node: '/missing/node' }, { name: 'b', program: 'b.js', needs }]
+    const suites = [{ name: 'a', program: 'missing.ts' }, { name: 'b', program: 'b.ts', needs }]
     process.exitCode = await runSuites(suites, { required: [], coverage: null })`
-  const { status, stdout, stderr } = node('--input-type=module', '-e', program)
+  const { status, stdout } = node('--input-type=module', '-e', program)
   t.equal(status, 1)
-  t.match(stderr, /cannot run \/missing\/node: it does not exist/)
+  t.match(stdout, /Cannot find module .*missing\.ts/)
   t.match(stdout, /cannot run missing-installer: it is not installed/)
   t.match(stdout, /0 passed, 2 failed/)
 })

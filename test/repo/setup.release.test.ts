@@ -51,6 +51,7 @@ t.test('a file that a killed build has truncated is written again', async (t) =>
 t.test('a build does not wait for a killed one that had the same PID', { skip }, async (t) => {
   const fresh = temporaryDirectory(t)
   cpSync(join(cwd, 'scripts'), join(fresh, 'scripts'), { recursive: true })
+  writeFileSync(join(fresh, 'package-lock.json'), '{ "packages": {} }')
   function setUpInContainer(npm: string) {
     writeFileSync(join(fresh, 'npm'), `#!/bin/sh\n${npm}\n`, { mode: 0o755 })
     return run('unshare', ...container, 'cd "$0"; PATH="$0:$PATH" node scripts/setup.mjs --no-compile; exit', fresh)
