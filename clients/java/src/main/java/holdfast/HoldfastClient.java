@@ -174,6 +174,10 @@ public interface HoldfastClient extends AutoCloseable {
   interface Builder {
     /**
      * Sets the URLs of all nodes, or of a load balancer. The default is {@code HOLDFAST_ENDPOINTS}.
+     *
+     * <p>An endpoint without a scheme means {@code https} if another one does, or if the client has
+     * a CA file or an {@link SSLContext}. Otherwise it means {@code http}, which a client with a key
+     * accepts only on loopback.
      */
     Builder endpoints(Collection<String> urls);
 

@@ -2,6 +2,7 @@ package holdfast.internal;
 
 import static java.util.Objects.requireNonNullElse;
 
+import java.net.InetAddress;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
@@ -17,14 +18,26 @@ record Address(boolean isSecure, String host, int port, String prefix) {
               + "(?<prefix>(?:/(?!\\.\\.?(?:/|$))[\\w.~%:+-]+)*)/?",
           Pattern.CASE_INSENSITIVE);
 
+  private static final Pattern LOCALHOST = Pattern.compile("(.+\\.)?localhost\\.?");
+
+  /** What a client's other settings mean for an endpoint without a scheme. */
+  enum DefaultScheme {
+    /** The client has a CA. */
+    HTTPS,
+    /** The client has no CA, and a key that it must not send in clear text by omission. */
+    HTTP_ON_LOOPBACK,
+    HTTP
+  }
+
   /** Parses URLs that are separated by commas, semicolons or white space. */
-  static List<Address> parseAll(String list) {
+  static List<Address> parseAll(String list, DefaultScheme ofSettings) {
     if (list.contains("@")) {
       throw new IllegalArgumentException(
           "an endpoint cannot have a user name or password: set key or HOLDFAST_KEY");
     }
     // If any entry uses TLS, those without a scheme must not send the key in clear text.
-    String scheme = list.toLowerCase(Locale.ROOT).contains("https://") ? "https" : "http";
+    DefaultScheme scheme =
+        list.toLowerCase(Locale.ROOT).contains("https://") ? DefaultScheme.HTTPS : ofSettings;
     List<Address> addresses =
         Stream.of(list.split("[,;\\s]+"))
             .filter(url -> !url.isEmpty())
@@ -65,8 +78,8 @@ record Address(boolean isSecure, String host, int port, String prefix) {
     return (isSecure ? "https://" : "http://") + authority() + prefix;
   }
 
-  private static Address parseConfigured(String url, String defaultScheme) {
-    Optional<Address> address = parse(url, defaultScheme);
+  private static Address parseConfigured(String url, DefaultScheme scheme) {
+    Optional<Address> address = parse(url, scheme == DefaultScheme.HTTPS ? "https" : "http");
     if (address.isEmpty()) {
       String withoutSecrets = url.replaceFirst("(?<=[?#]|hf_).*", "...");
       throw new IllegalArgumentException(
@@ -77,7 +90,24 @@ record Address(boolean isSecure, String host, int port, String prefix) {
       throw new IllegalArgumentException(
           "invalid endpoint " + url + ": remove /v1, which the client adds itself");
     }
+    if (scheme == DefaultScheme.HTTP_ON_LOOPBACK
+        && !url.contains("://")
+        && !address.get().isLoopback()) {
+      throw new IllegalArgumentException(
+          ("the endpoint \"%1$s\" has no scheme, and the access key would be sent in clear text: "
+                  + "write https://%1$s, or http://%1$s on a trusted network")
+              .formatted(url));
+    }
     return address.get();
+  }
+
+  /** Resolves no name, because its address can change. */
+  private boolean isLoopback() {
+    try {
+      return InetAddress.ofLiteral(host).isLoopbackAddress();
+    } catch (IllegalArgumentException _) {
+      return LOCALHOST.matcher(host).matches();
+    }
   }
 
   private static int defaultPort(boolean isSecure) {

@@ -37,10 +37,11 @@ final class Transport {
     this.clock = clock;
     this.threads = threads;
     this.log = log;
-    List<Address> addresses = settings.addresses();
     key = settings.accessKey(threads, log);
     boolean hasKey = !key.equals(AccessKey.NONE);
     extraHeaders = settings.extraHeaders(hasKey, log);
+    boolean hasAuthorization = extraHeaders.current(0).containsKey("Authorization");
+    List<Address> addresses = settings.addresses(hasKey || hasAuthorization);
     Tls tls = settings.tls(addresses, log);
     if (addresses.stream().anyMatch(Address::isSecure)) {
       tls.initialize();

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import holdfast.internal.Address.DefaultScheme;
 import java.util.Map;
 import java.util.Set;
 import org.junit.jupiter.api.AfterEach;
@@ -25,7 +26,7 @@ class RouterTest {
         new Router.Policy(/* followsMembers= */ true, /* followsLeader= */ true, hasSecrets);
 
     return new Router(
-        Address.parseAll(endpoints),
+        Address.parseAll(endpoints, DefaultScheme.HTTP),
         policy,
         clock,
         address -> new Endpoint(address, Tls.of(null, null), clock, threads, () -> false));
@@ -42,7 +43,8 @@ class RouterTest {
             "Holdfast-Members",
             members);
     return router.learn(
-        Address.parseAll(source).getFirst(), new HttpReply(200, headers, "", new Json()));
+        Address.parseAll(source, DefaultScheme.HTTP).getFirst(),
+        new HttpReply(200, headers, "", new Json()));
   }
 
   @ParameterizedTest

@@ -6,14 +6,20 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.HoldfastClient;
+import holdfast.internal.Address.DefaultScheme;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.ZoneOffset;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Map;
+import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Mistakes in code. The connection cases of the conformance suite cover variables and files. */
 class ValidationTest {
@@ -57,7 +63,57 @@ class ValidationTest {
   void endpointWithoutASchemeUsesTlsIfAnotherDoes() {
     assertEquals(
         "[https://a/Locks, https://[::1]:7100]",
-        Address.parseAll(" HTTPS://A:443/Locks/;\n[::1]:7100,").toString());
+        Address.parseAll(" HTTPS://A:443/Locks/;\n[::1]:7100,", DefaultScheme.HTTP).toString());
+  }
+
+  @Test
+  void endpointWithoutASchemeUsesTlsIfTheClientHasACa() throws Exception {
+    for (Settings each :
+        List.of(
+            settings().caFile(Path.of("ca.pem")),
+            settings().sslContext(SSLContext.getDefault()),
+            new Settings(Map.of("HOLDFAST_CA_FILE", "ca.pem")))) {
+      each.endpoints("a.invalid:7100", "localhost:7100", "http://b.invalid:7100");
+      assertEquals(
+          "[https://a.invalid:7100, https://localhost:7100, http://b.invalid:7100]",
+          each.addresses(/* hasKey= */ true).toString());
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      strings = {
+        "a.invalid:1",
+        "192.0.2.1:1",
+        "[2001:db8::1]:1",
+        "127.0.0.1.invalid:1",
+        "localhost.invalid:1"
+      })
+  void keyIsNotSentInClearTextByOmission(String endpoint, @TempDir Path directory)
+      throws IOException {
+    Path keyFile = Files.writeString(directory.resolve("key"), "hf_secret");
+    for (Settings each :
+        List.of(
+            settings().key("hf_secret"),
+            settings().keyFile(keyFile),
+            settings().keySupplier(() -> "hf_secret"),
+            settings().header("authorization", "Bearer secret"),
+            new Settings(Map.of("HOLDFAST_KEY", "hf_secret")))) {
+      assertRejected(
+          "write https://%1$s, or http://%1$s on a trusted network".formatted(endpoint),
+          each.endpoints("http://b.invalid", endpoint)::build);
+    }
+    settings().endpoints(endpoint).header("X-Tenant", "a").build().close();
+    settings().key("hf_secret").endpoints("http://" + endpoint).build().close();
+  }
+
+  @Test
+  void keyNeedsNoSchemeOnLoopback() {
+    Settings local = settings().key("hf_secret");
+    local
+        .endpoints("LocalHost:1", "a.localhost:1", "127.8.9.1:1", "[::1]:1", "[0:0::1]:1")
+        .build()
+        .close();
   }
 
   private static Settings withCertificate(String file, String optIn) {
