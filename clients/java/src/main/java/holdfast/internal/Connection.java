@@ -83,7 +83,7 @@ final class Connection implements AutoCloseable {
     ClassicHttpResponse response = send(method, path, headers, body);
     byte[] content = contentOf(response).readNBytes(BODY_BYTES_MAX);
     if (content.length == BODY_BYTES_MAX) {
-      throw new IOException("the response is too large");
+      throw new ResponseTooLargeException(response.getCode(), BODY_BYTES_MAX);
     }
     if (!DefaultConnectionReuseStrategy.INSTANCE.keepAlive(
         null, response, HttpCoreContext.create())) {

@@ -81,9 +81,7 @@ final class Json {
   }
 
   long number(String name) {
-    return fields.get(name) instanceof JsonPrimitive value && value.isNumber()
-        ? value.getAsLong()
-        : 0;
+    return toLong(fields.get(name));
   }
 
   boolean isTrue(String name) {
@@ -96,6 +94,10 @@ final class Json {
 
   List<Json> objects(String name) {
     return elements(name).map(Json::wrap).toList();
+  }
+
+  List<Long> numbers(String name) {
+    return elements(name).map(Json::toLong).toList();
   }
 
   List<String> texts(String name) {
@@ -120,6 +122,10 @@ final class Json {
 
   private static Json wrap(@Nullable JsonElement element) {
     return element instanceof JsonObject object ? new Json(object) : new Json();
+  }
+
+  private static long toLong(@Nullable JsonElement element) {
+    return element instanceof JsonPrimitive value && value.isNumber() ? value.getAsLong() : 0;
   }
 
   private static String toText(JsonElement element) {

@@ -1,10 +1,11 @@
 package holdfast.internal;
 
+import holdfast.HoldfastException;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -114,33 +115,64 @@ final class TakenLocks {
         endedBy, listed.has("reason") ? detail + " (" + listed.text("reason") + ")" : detail);
   }
 
-  /** Reads the session, and stops the holders of the locks that it lacks. */
+  /** Reads the tokens of the session, and stops the holders of the locks that it lacks. */
   private void loseMissingLocks() {
-    Engine engine = session.engine;
     isInDoubt = false;
     // A lock that is granted during the read may be missing from the response.
     List<LockKeeper> known = List.copyOf(locks.values());
+    Call call = read("/tokens", "tokens");
+    call.onSuccess(response -> loseAllBut(known, response.body().numbers("tokens")));
+    call.onFailure(failure -> {
+      if (failure.code().equals("not_found")) {
+        readWholeSession(known);
+      } else {
+        handleFailedRead(failure);
+      }
+    });
+  }
+
+  /** A node of release 2.0.0 cannot list only the tokens. */
+  private void readWholeSession(List<LockKeeper> known) {
+    Call call = read("", "holds");
+    call.onSuccess(response -> {
+      List<Json> holds = response.body().objects("holds");
+      loseAllBut(known, holds.stream().map(hold -> hold.number("token")).toList());
+    });
+    call.onFailure(this::handleFailedRead);
+  }
+
+  private Call read(String suffix, String field) {
+    Engine engine = session.engine;
     Request request =
-        Request.get(session.path()).inCluster(session.cluster).expecting(body -> body.has("holds"));
+        Request.get(session.path() + suffix)
+            .inCluster(session.cluster)
+            .mayBeTooLarge()
+            .expecting(body -> body.has(field));
     Call call = engine.transport.send(request, engine.timeoutMs);
     isReading = true;
     call.whenDone(() -> isReading = false);
-    call.onSuccess(response -> {
-      Set<Long> held =
-          response.body().objects("holds").stream()
-              .map(hold -> hold.number("token"))
-              .collect(Collectors.toSet());
-      known.stream()
-          .filter(keeper -> !held.contains(keeper.lock.token()))
-          .forEach(keeper -> keeper.lease.lose("", "its session no longer holds it"));
-    });
-    call.onFailure(failure -> {
-      isInDoubt = true; // The next renewal tries again.
-      if (session.lease.isHeld()) {
-        engine.log.warn(
-            "cannot find out which locks session %s has lost: %s"
-                .formatted(session.id, failure.getMessage()));
-      }
-    });
+    return call;
+  }
+
+  private static void loseAllBut(List<LockKeeper> known, List<Long> tokens) {
+    Set<Long> held = new HashSet<>(tokens);
+    known.stream()
+        .filter(keeper -> !held.contains(keeper.lock.token()))
+        .forEach(keeper -> keeper.lease.lose("", "its session no longer holds it"));
+  }
+
+  private void handleFailedRead(HoldfastException failure) {
+    if (failure instanceof ResponseTooLargeException) {
+      // No retry can succeed, and the renewals would keep extending locks that are gone.
+      session.lease.lose(
+          "", "the client cannot find out which locks are gone, because " + failure.getMessage());
+      return;
+    }
+    isInDoubt = true; // The next renewal tries again.
+    if (session.lease.isHeld()) {
+      session.engine.log.warn(
+          "cannot find out which locks session %s has lost: %s"
+              .formatted(session.id, failure.getMessage()));
+    }
   }
 }
