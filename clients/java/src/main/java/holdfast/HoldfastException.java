@@ -2,6 +2,7 @@ package holdfast;
 
 import static java.util.Objects.requireNonNullElse;
 
+import holdfast.internal.Printable;
 import org.jspecify.annotations.Nullable;
 
 /** A failed call, or the reason why work must stop. */
@@ -29,8 +30,9 @@ public class HoldfastException extends RuntimeException {
     return code;
   }
 
+  /** Returns one line, in which control characters are escaped. */
   @Override
   public String getMessage() {
-    return requireNonNullElse(super.getMessage(), code);
+    return Printable.escape(requireNonNullElse(super.getMessage(), code));
   }
 }

@@ -32,7 +32,7 @@ public final class LockLostException extends HoldfastException {
     return Optional.ofNullable(endedBy);
   }
 
-  /** Returns an explanation for people. */
+  /** Returns an explanation for people. Unlike the message, it has control characters unescaped. */
   public String detail() {
     return detail;
   }

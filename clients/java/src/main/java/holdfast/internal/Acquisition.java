@@ -114,7 +114,7 @@ final class Acquisition {
       holding = hold(request(requestId), working);
     } catch (RejectionException e) {
       if (e.endsLease()) {
-        session.lease.lose(e.endedBy, e.getMessage());
+        session.lease.lose(e.endedBy, e.detail);
         session.ensureActive();
       }
       throw e;

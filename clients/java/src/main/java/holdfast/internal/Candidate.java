@@ -130,7 +130,7 @@ final class Candidate {
             keeper.lock.request("proclaim", fields.put("revision", revision)), keeper.lease.end);
       } catch (RejectionException e) {
         if (e.endsLease()) {
-          keeper.lease.lose(e.endedBy, e.getMessage());
+          keeper.lease.lose(e.endedBy, e.detail);
           ensureActive();
         }
         boolean wasOvertaken = e.code().equals("revision_stale") && revisions.get() > revision;

@@ -172,7 +172,7 @@ final class LockKeeper implements Renewer.Subject {
         boolean hasRunOut = lease.remainingMs() <= 0 && ENDED_BY_TIME.contains(rejection.endedBy);
         return hasRunOut && !outcome.isOfRun()
             ? Optional.empty()
-            : lost(rejection.endedBy, rejection.getMessage());
+            : lost(rejection.endedBy, rejection.detail);
       }
       engine.log.warn(
           "cannot release %s, %s: %s"

@@ -37,7 +37,8 @@ final class Log {
     Waits.awaitUninterruptibly(flushed, 2000);
   }
 
-  private void write(Level level, String message, @Nullable Throwable cause) {
+  private void write(Level level, String text, @Nullable Throwable cause) {
+    String message = Printable.escape(text);
     logger.log(level, message, cause);
     // java.util.logging removes its handlers when the JVM begins to exit, which is when a drain
     // begins.

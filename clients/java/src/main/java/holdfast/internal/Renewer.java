@@ -71,7 +71,7 @@ final class Renewer {
 
   private void renewalFailed(HoldfastException failure) {
     if (failure instanceof RejectionException rejection && rejection.endsLease()) {
-      lease.lose(rejection.endedBy, rejection.getMessage());
+      lease.lose(rejection.endedBy, rejection.detail);
     } else if (lease.isHeld()) {
       // The lease is still valid, and a denied key may be replaced in its file.
       if (failures == 0) {

@@ -132,6 +132,22 @@ class SessionTest extends NodeFixture {
   }
 
   @Test
+  void reasonForARevocationAddsNoLineToTheLog() throws Exception {
+    String reason = "für\nSEVERE \u001b[2J\u202e\u2028";
+    String escaped = "für\\u000aSEVERE \\u001b[2J\\u202e\\u2028";
+    HeldLock lock = session.mutex(name).acquire();
+    try (var log = new LogCapture()) {
+      node.post(lock, "revoke", new Json().put("reason", reason));
+      renew();
+      var lost = assertThrows(LockLostException.class, lock::close);
+      assertEquals("it was revoked (" + reason + ")", lost.detail());
+      assertTrue(lost.getMessage().endsWith("(" + escaped + ")"), lost.getMessage());
+      keeper.engine.log.warn("a node's warning: " + reason);
+      TestNode.until(() -> log.count(escaped) == 2);
+    }
+  }
+
+  @Test
   void sessionFindsLostLocksThatNoRenewalLists() throws Exception {
     HeldLock kept = session.mutex(name).acquire();
     List<HeldLock> locks = new ArrayList<>();
