@@ -1,6 +1,5 @@
 package holdfast.internal;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNull;
 
 import holdfast.HoldfastException;
@@ -45,7 +44,7 @@ final class Candidate {
   /** Returns the metadata by which the cluster recognizes a leader. */
   static Json metadataOf(@Nullable String value) {
     Json metadata = new Json().put("value", value);
-    Option.checkRange("size of the value", metadata.toString().getBytes(UTF_8).length, 0, 4096);
+    Option.checkRange("size of the value", metadata.storedSize(), 0, 4096);
     return metadata;
   }
 

@@ -1,5 +1,8 @@
 package holdfast.internal;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+import java.math.BigDecimal;
+import java.util.stream.IntStream;
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonNull;
@@ -111,6 +114,14 @@ final class Json {
     return Collections.unmodifiableMap(map);
   }
 
+  /**
+   * Returns the size in bytes that a node counts against its limits. A node writes the JSON anew,
+   * without Gson's escapes of line separators and without trailing zeros.
+   */
+  int storedSize() {
+    return storedSizeOf(fields);
+  }
+
   @Override
   public String toString() {
     return fields.toString();
@@ -122,6 +133,37 @@ final class Json {
 
   private static Json wrap(@Nullable JsonElement element) {
     return element instanceof JsonObject object ? new Json(object) : new Json();
+  }
+
+  private static int storedSizeOf(JsonElement element) {
+    return switch (element) {
+      case JsonObject object ->
+          sizeOfList(
+              object.entrySet().stream()
+                  .mapToInt(field -> storedSizeOf(field.getKey()) + 1 + storedSizeOf(field.getValue())));
+      case JsonArray array -> sizeOfList(array.asList().stream().mapToInt(Json::storedSizeOf));
+      case JsonPrimitive text when text.isString() -> storedSizeOf(text.getAsString());
+      case JsonPrimitive number when number.isNumber() -> storedSizeOf(number.getAsBigDecimal());
+      default -> element.toString().length();
+    };
+  }
+
+  /** Adds the brackets and the commas. */
+  private static int sizeOfList(IntStream sizes) {
+    return 2 + sizes.reduce((left, right) -> left + 1 + right).orElse(0);
+  }
+
+  private static int storedSizeOf(String text) {
+    // The euro sign has as many bytes as a separator, and is not escaped.
+    String unescaped = text.replaceAll("[\\u2028\\u2029]", "€");
+    return new JsonPrimitive(unescaped).toString().getBytes(UTF_8).length;
+  }
+
+  /** JavaScript writes integers of up to 21 digits without an exponent. */
+  private static int storedSizeOf(BigDecimal number) {
+    BigDecimal shortest = number.stripTrailingZeros();
+    boolean isPlainInteger = shortest.scale() < 0 && shortest.precision() - shortest.scale() <= 21;
+    return (isPlainInteger ? shortest.toPlainString() : shortest.toString()).length();
   }
 
   private static long toLong(@Nullable JsonElement element) {

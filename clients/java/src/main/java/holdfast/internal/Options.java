@@ -1,6 +1,5 @@
 package holdfast.internal;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNull;
 
 import holdfast.HoldfastException;
@@ -58,8 +57,7 @@ record Options(
   }
 
   Options withMetadata(Json changed) {
-    Option.checkRange(
-        "size of the metadata", changed.toString().getBytes(UTF_8).length, 0, METADATA_BYTES_MAX);
+    Option.checkRange("size of the metadata", changed.storedSize(), 0, METADATA_BYTES_MAX);
     return new Options(values, session, changed, queueListener, errorHandler);
   }
 

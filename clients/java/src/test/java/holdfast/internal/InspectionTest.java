@@ -76,6 +76,18 @@ class InspectionTest extends NodeFixture {
   }
 
   @Test
+  void metadataHasTheSizeLimitOfTheNode() throws Exception {
+    List<Object> values = List.of("<&>é\u2028\u2029\n", 1.0, 1e7, 0.5, 1e-7, true, Map.of(), List.of());
+    int bytesOnTheNode = 61;
+    String padding = "x".repeat(4096 - bytesOnTheNode);
+    client.mutex(name).withMetadata(Map.of("a", values, "b", padding)).acquire().close();
+
+    Map<String, ?> tooLarge = Map.of("a", values, "b", padding + "x");
+    assertThrows(IllegalArgumentException.class, () -> client.mutex(name).withMetadata(tooLarge));
+    var _ = client.election(name).withValue("\u2028<".repeat(1000));
+  }
+
+  @Test
   void allHoldersOfASharedLockAreListed() throws Exception {
     try (var session = client.openSession(Duration.ofHours(1))) {
       List<Long> held = new ArrayList<>();
