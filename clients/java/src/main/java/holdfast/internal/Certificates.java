@@ -7,9 +7,10 @@ import java.security.cert.CertificateException;
 import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.List;
 import java.util.function.Supplier;
-import java.util.regex.Matcher;
+import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 
 /**
@@ -30,29 +31,67 @@ final class Certificates {
 
   private Certificates() {}
 
-  /** Follows a CA file. */
+  /** Follows a CA file. A bundle may contain unrelated CAs that the JDK does not support. */
   static Supplier<List<X509Certificate>> trustedIn(SettingFile file, Log log) {
-    return new Reloader<>(List.of(file), log, texts -> parse(file, texts.getFirst()));
+    return new Reloader<>(
+        List.of(file),
+        log,
+        texts -> {
+          List<String> unsupported = new ArrayList<>();
+          List<X509Certificate> cas = parse(file, texts.getFirst(), unsupported);
+          if (cas.isEmpty()) {
+            throw file.invalid(unsupported.getFirst());
+          }
+          unsupported.forEach(
+              problem -> log.warn("ignoring a CA in " + file.setting + ": " + problem));
+          return cas;
+        });
   }
 
   /** Returns all certificates in the text, or throws {@link IllegalArgumentException}. */
-  static List<X509Certificate> parse(SettingFile file, String text) {
+  static List<X509Certificate> parseChain(SettingFile file, String text) {
+    List<String> unsupported = new ArrayList<>();
+    List<X509Certificate> chain = parse(file, text, unsupported);
+    if (!unsupported.isEmpty()) {
+      throw file.invalid(unsupported.getFirst());
+    }
+    return chain;
+  }
+
+  /**
+   * Throws for a damaged certificate, and adds the JDK's reasons for rejecting others to a list.
+   */
+  private static List<X509Certificate> parse(
+      SettingFile file, String text, List<String> unsupported) {
+    List<String> blocks = BLOCK.matcher(text).results().map(MatchResult::group).toList();
+    if (blocks.isEmpty()) {
+      throw file.invalid("it has no PEM certificate");
+    }
     List<X509Certificate> certificates = new ArrayList<>();
-    Matcher block = BLOCK.matcher(text);
-    while (block.find()) {
-      var input = new ByteArrayInputStream(block.group().getBytes(UTF_8));
+    for (int i = 0; i < blocks.size(); i++) {
+      var input = new ByteArrayInputStream(blocks.get(i).getBytes(UTF_8));
       try {
         var factory = CertificateFactory.getInstance("X.509");
         certificates.add((X509Certificate) factory.generateCertificate(input));
-      } catch (CertificateException _) {
-        throw file.invalid(
-            "certificate %d is unreadable: it must be a complete CERTIFICATE block %s"
-                .formatted(certificates.size() + 1, BLOCK_RULE));
+      } catch (CertificateException e) {
+        if (!isComplete(blocks.get(i))) {
+          throw file.invalid(
+              "certificate %d is unreadable: it must be a complete CERTIFICATE block %s"
+                  .formatted(i + 1, BLOCK_RULE));
+        }
+        unsupported.add(
+            "Java does not support certificate %d (%s)".formatted(i + 1, e.getMessage()));
       }
     }
-    if (certificates.isEmpty()) {
-      throw file.invalid("it has no PEM certificate");
-    }
     return List.copyOf(certificates);
+  }
+
+  private static boolean isComplete(String block) {
+    try {
+      String base64 = block.replaceAll("-----(BEGIN|END) CERTIFICATE-----|\\s", "");
+      return Der.isCertificate(Base64.getDecoder().decode(base64));
+    } catch (IllegalArgumentException _) {
+      return false;
+    }
   }
 }

@@ -37,7 +37,7 @@ final class ClientCertificate extends X509ExtendedKeyManager {
         List.of(certificateFile, keyFile),
         log,
         texts -> {
-          List<X509Certificate> chain = Certificates.parse(certificateFile, texts.getFirst());
+          List<X509Certificate> chain = Certificates.parseChain(certificateFile, texts.getFirst());
           PrivateKey key = PrivateKeys.parse(keyFile, texts.get(1));
           if (!PrivateKeys.matches(key, chain.getFirst())) {
             throw keyFile.invalid(

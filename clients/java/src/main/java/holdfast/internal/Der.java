@@ -9,9 +9,11 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * An element of DER. The JDK has no API for OpenSSL's older key formats, which need only this much.
+ * An element of DER. The JDK has no API for OpenSSL's older key formats, and does not tell a
+ * damaged certificate from an unsupported one. Both need only this much.
  */
 record Der(int tag, ByteBuffer content) {
+  static final int BIT_STRING = 0x03;
   static final int OCTET_STRING = 0x04;
   static final int SEQUENCE = 0x30;
   static final int CONTEXT_0 = 0xA0;
@@ -30,6 +32,20 @@ record Der(int tag, ByteBuffer content) {
       throw new IllegalArgumentException("the DER is cut off", e);
     }
     return elements;
+  }
+
+  /**
+   * Returns whether the bytes have the outline of a certificate: its content, an algorithm and a
+   * signature.
+   */
+  static boolean isCertificate(byte[] bytes) {
+    try {
+      List<Der> elements = parse(ByteBuffer.wrap(bytes));
+      return tagsOf(elements).equals(List.of(SEQUENCE))
+          && tagsOf(elements.getFirst().children()).equals(List.of(SEQUENCE, SEQUENCE, BIT_STRING));
+    } catch (IllegalArgumentException _) {
+      return false;
+    }
   }
 
   /** Encodes an element with less than 64 KiB of content. */
@@ -60,6 +76,10 @@ record Der(int tag, ByteBuffer content) {
     byte[] bytes = new byte[content.remaining()];
     content.duplicate().get(bytes);
     return bytes;
+  }
+
+  private static List<Integer> tagsOf(List<Der> elements) {
+    return elements.stream().map(Der::tag).toList();
   }
 
   private static int readLength(ByteBuffer input) {

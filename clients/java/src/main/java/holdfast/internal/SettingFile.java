@@ -1,6 +1,9 @@
 package holdfast.internal;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.FileSystemException;
@@ -48,7 +51,12 @@ final class SettingFile {
 
   private String load() {
     try {
-      String text = Files.readString(path);
+      byte[] content = Files.readAllBytes(path);
+      if (Der.isCertificate(content)) {
+        throw invalid(
+            "it is a certificate in DER, not PEM: convert it with openssl x509 -inform der -in FILE -out FILE.pem");
+      }
+      String text = UTF_8.newDecoder().decode(ByteBuffer.wrap(content)).toString();
       // UTF-16 without a byte order mark can be valid UTF-8, but has NUL bytes.
       if (text.contains("\0")) {
         throw new CharacterCodingException();
