@@ -219,6 +219,7 @@ final class Call {
       return;
     }
 
+    transport.noteAvailability();
     transport.router.prefer(attempt.endpoint, requireNonNull(firstEndpoint));
     switch (result) {
       case Failure rejection -> error = rejection.error();

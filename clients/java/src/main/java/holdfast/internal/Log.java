@@ -18,6 +18,10 @@ final class Log {
     mailbox = new Mailbox(threads);
   }
 
+  void info(String message) {
+    mailbox.post(() -> write(Level.INFO, message, null));
+  }
+
   void warn(String message) {
     mailbox.post(() -> write(Level.WARNING, message, null));
   }

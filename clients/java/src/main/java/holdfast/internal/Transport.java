@@ -32,6 +32,7 @@ final class Transport {
   private final AtomicLong sequence = new AtomicLong();
   private volatile boolean isClosed;
   private long nextWarningAt;
+  private boolean hasReportedOutage;
 
   Transport(Settings settings, Clock clock, Threads threads, Log log) {
     this.clock = clock;
@@ -125,6 +126,15 @@ final class Transport {
     if (clock.now() >= nextWarningAt) {
       nextWarningAt = clock.now() + WARNING_INTERVAL_MS;
       log.warn("the cluster is unavailable, and the client keeps trying: " + causes.get());
+      hasReportedOutage = true;
+    }
+  }
+
+  /** Follows every definite response, also that to a renewal or to the poll of a waiter. */
+  void noteAvailability() {
+    if (hasReportedOutage) {
+      hasReportedOutage = false;
+      log.info("the cluster is available again");
     }
   }
 
