@@ -104,9 +104,6 @@ public interface HoldfastClient extends AutoCloseable {
   /**
    * Reads all holders and waiters of a lock. It reads long lists in pages, between which the lock
    * can change.
-   *
-   * @throws HoldfastException with the code {@code invalid_request}, if the lock has more than 100
-   *     holders or waiters, and a node is older than release 2.0.0
    */
   default LockDetails inspect(String name) throws InterruptedException {
     throw new UnsupportedOperationException();

@@ -1,8 +1,7 @@
 package holdfast.internal;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-import java.math.BigDecimal;
-import java.util.stream.IntStream;
+
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonNull;
@@ -10,11 +9,13 @@ import com.google.gson.JsonObject;
 import com.google.gson.JsonParseException;
 import com.google.gson.JsonParser;
 import com.google.gson.JsonPrimitive;
+import java.math.BigDecimal;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -71,11 +72,6 @@ final class Json {
 
   boolean has(String name) {
     return fields.has(name) && !fields.get(name).isJsonNull();
-  }
-
-  /** Unlike {@link #has}, this is also true for a field that is null. */
-  boolean hasKey(String name) {
-    return fields.has(name);
   }
 
   /** Returns a string as it is, and any other value as JSON text. */
@@ -140,7 +136,8 @@ final class Json {
       case JsonObject object ->
           sizeOfList(
               object.entrySet().stream()
-                  .mapToInt(field -> storedSizeOf(field.getKey()) + 1 + storedSizeOf(field.getValue())));
+                  .mapToInt(
+                      field -> storedSizeOf(field.getKey()) + 1 + storedSizeOf(field.getValue())));
       case JsonArray array -> sizeOfList(array.asList().stream().mapToInt(Json::storedSizeOf));
       case JsonPrimitive text when text.isString() -> storedSizeOf(text.getAsString());
       case JsonPrimitive number when number.isNumber() -> storedSizeOf(number.getAsBigDecimal());

@@ -2,7 +2,6 @@ package holdfast.internal;
 
 import static java.util.Objects.requireNonNull;
 
-import holdfast.HoldfastException;
 import holdfast.LockDetails;
 import holdfast.LockSummary;
 import holdfast.LockSummary.Contender;
@@ -53,7 +52,7 @@ final class LockReader {
     this.source = source;
   }
 
-  /** Returns the request for a page of a lock. Older nodes reject any query. */
+  /** Returns the request for a page of a lock. */
   static Request page(String name, String query) {
     return Request.get(Names.lockPath(name) + query)
         .about("lock", name)
@@ -61,17 +60,14 @@ final class LockReader {
   }
 
   LockDetails inspect(String name) throws InterruptedException {
-    Json page = source.get(page(name, ""));
-    // The cursor is null on the last page. Nodes that cannot list a lock in pages omit it.
-    if (!page.hasKey("cursor") && isTruncated(page)) {
-      throw cannotPage();
-    }
+    String first = "?limit=" + PAGE_MAX;
+    Json page = source.get(page(name, first));
     List<Holder> holders = new ArrayList<>(holdersIn(page));
     List<Json> queue = new ArrayList<>(page.objects("queue"));
     List<Json> multiLocks = new ArrayList<>(page.objects("waitingForSeveral"));
     while (page.has("cursor")) {
       boolean wasShared = page.has("holderCount");
-      page = pageAfter(name, page);
+      page = source.get(page(name, first + "&cursor=" + Names.encode(page.text("cursor"))));
       if (!page.objects("holders").isEmpty() && !(wasShared && page.has("holderCount"))) {
         holders.clear(); // The lock has changed hands since the previous page.
       }
@@ -108,29 +104,8 @@ final class LockReader {
     }
   }
 
-  private Json pageAfter(String name, Json previous) throws InterruptedException {
-    String query = "?limit=" + PAGE_MAX + "&cursor=" + Names.encode(previous.text("cursor"));
-    try {
-      return source.get(page(name, query));
-    } catch (RejectionException e) {
-      throw e.code().equals("invalid_request") ? cannotPage() : e;
-    }
-  }
-
   private static boolean lacksHolders(Json page) {
     return page.number("holderCount") > page.objects("holders").size();
-  }
-
-  private static boolean isTruncated(Json page) {
-    return lacksHolders(page)
-        || page.number("queueLength") > page.objects("queue").size()
-        || page.number("severalCount") > page.objects("waitingForSeveral").size();
-  }
-
-  private static HoldfastException cannotPage() {
-    return new HoldfastException(
-        "invalid_request",
-        "listing all holders and waiters of a lock needs release 2.0.0 or later: upgrade every node");
   }
 
   /** Leaves out a cooldown, which the API lists as a holder. */

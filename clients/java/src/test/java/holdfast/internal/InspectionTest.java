@@ -2,10 +2,8 @@ package holdfast.internal;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.HeldLock;
-import holdfast.HoldfastException;
 import holdfast.LockDetails;
 import holdfast.LockSummary;
 import holdfast.LockSummary.Contender;
@@ -18,20 +16,13 @@ import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /** Seeing who holds and who waits. */
 class InspectionTest extends NodeFixture {
-  /** Returns a reader that gets these pages, and then the rejection of an older node. */
+  /** Returns a reader that gets these pages. */
   private static LockReader readerOf(String... pages) {
     Queue<String> remaining = new ArrayDeque<>(List.of(pages));
-    return new LockReader(request -> {
-      if (remaining.isEmpty()) {
-        throw new RejectionException("invalid_request", "unknown parameter", "");
-      }
-      return Json.parse(remaining.remove());
-    });
+    return new LockReader(_ -> Json.parse(remaining.remove()));
   }
 
   private static List<Long> sequences(List<? extends Contender> contenders) {
@@ -77,7 +68,8 @@ class InspectionTest extends NodeFixture {
 
   @Test
   void metadataHasTheSizeLimitOfTheNode() throws Exception {
-    List<Object> values = List.of("<&>é\u2028\u2029\n", 1.0, 1e7, 0.5, 1e-7, true, Map.of(), List.of());
+    List<Object> values =
+        List.of("<&>é\u2028\u2029\n", 1.0, 1e7, 0.5, 1e-7, true, Map.of(), List.of());
     int bytesOnTheNode = 61;
     String padding = "x".repeat(4096 - bytesOnTheNode);
     client.mutex(name).withMetadata(Map.of("a", values, "b", padding)).acquire().close();
@@ -111,12 +103,19 @@ class InspectionTest extends NodeFixture {
     assertEquals(List.of(3L, 4L, 5L), sequences(lock.waiters()));
   }
 
-  @ParameterizedTest
-  @ValueSource(
-      strings = {"{holderCount: 101}", "{queueLength: 101}", "{severalCount: 11}", "{cursor: 'a'}"})
-  void olderNodeThatCannotListEverythingFailsTheCall(String page) {
-    var failure = assertThrows(HoldfastException.class, () -> readerOf(page).inspect(name));
-    assertTrue(failure.getMessage().contains("upgrade every node"));
+  /**
+   * A node that cannot list a lock in pages then rejects the request, instead of omitting holders.
+   */
+  @Test
+  void everyPageIsRequestedWithALimit() throws Exception {
+    List<String> paths = new ArrayList<>();
+    new LockReader(
+            request -> {
+              paths.add(request.path);
+              return Json.parse(paths.size() == 1 ? "{cursor: 'b'}" : "{}");
+            })
+        .inspect("a");
+    assertEquals(List.of("/v1/locks/a?limit=1000", "/v1/locks/a?limit=1000&cursor=b"), paths);
   }
 
   /** A node counts unclaimed grants beyond the first 100 as holders, but does not list them. */
