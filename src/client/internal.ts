@@ -1,6 +1,7 @@
 // The CLI's interface to the client. It is not public. Besides the client itself it exposes single calls without
 // renewal, because a command such as `holdfast acquire` exits while its lock is still held. Code that must start
 // without loading the whole client, such as the watchdog, imports from shared/ instead.
+export { isUnchangedByOffsets } from '../scheduling/jobs/cron.ts'
 export { isInterval } from '../scheduling/jobs/interval.ts'
 export type { NamedGrant } from './calls/acquisition.ts'
 export { ExchangeError, isTlsFailure } from './calls/exchange.ts'

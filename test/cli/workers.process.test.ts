@@ -104,22 +104,28 @@ t.test('a shutdown that uses the only attempt names the run and the signal', asy
 
 t.test('a scheduler prints its zone, its next three times and its warnings when it starts', async (t) => {
   const env = { ...here, TZ: 'Asia/Tokyo' }
-  const implicit = start(t, ['schedule', 'implicit', '0 9 * * MON', '--', 'true'], env)
+  const implicit = start(t, ['schedule', 'implicit', '0 9 * * MON', '--', 'true'], here)
   await implicit.waitForError('next runs')
-  t.match(implicit.err, /TZ=Asia\/Tokyo is ignored.*time zone UTC:( Mon \w+ \d+ \d+ 09:00:00[,\n]){3}/s)
+  t.match(implicit.err, /time zone UTC:( Mon \w+ \d+ \d+ 09:00:00[,\n]){3}/s)
   const explicit = start(t, ['schedule', 'explicit', '0 9 1 * MON', '--time-zone', 'CET', '--json', '--', 'true'], env)
   await explicit.waitForError('next runs in the time zone CET')
   t.match(explicit.err, /^{"remark":"warning: .* runs on days that match either day field/)
-  t.notMatch(explicit.err, /is ignored/)
 })
 
-t.test('with CRON_TZ, a cron expression needs --time-zone, but an interval does not', async (t) => {
-  const env = { ...here, CRON_TZ: 'Europe/Berlin' }
-  const schedule = (...args: string[]) => start(t, ['schedule', ...args, '--', 'true'], env)
-  t.match(await schedule('zoneless', '30 2 * * *').ended, { code: 112, err: /CRON_TZ=Europe\/Berlin.*--time-zone/ })
-  await t.resolves(schedule('zoned', '30 2 * * *', '--time-zone', 'UTC').waitForError('next runs in the time zone UTC'))
-  await t.resolves(schedule('interval', '@every 7d').waitForError('next runs'))
-})
+for (const variable of ['CRON_TZ', 'TZ'])
+  t.test(`with ${variable}, a cron expression needs --time-zone, but an interval does not`, async (t) => {
+    const env = { ...here, [variable]: 'Europe/Berlin' }
+    const schedule = (name: string, ...args: string[]) =>
+      start(t, ['schedule', `${variable}/${name}`, ...args, '--', 'true'], env)
+    t.match(await schedule('zoneless', '30 2 * * *').ended, {
+      code: 112,
+      err: new RegExp(` ${variable}=Europe/Berlin.*--time-zone`),
+    })
+    await t.resolves(
+      schedule('zoned', '30 2 * * *', '--time-zone', 'UTC').waitForError('next runs in the time zone UTC'),
+    )
+    await t.resolves(schedule('interval', '@every 7d').waitForError('next runs'))
+  })
 
 t.test('a repeated --names adds to the list, and a single name that looks like a list causes a warning', async (t) => {
   const command = ['--', 'sh', '-c', 'echo "$HOLDFAST_PARTITION"; exec sleep 600']

@@ -86,7 +86,7 @@ export function addSchedule(program: Command): void {
     .argument('<cron>', "cron expression in quotes, or an interval such as '@every 90m'")
     .option(
       '--time-zone <zone>',
-      'IANA time zone of the cron expression; required if CRON_TZ is set, and TZ is ignored (default: UTC)',
+      'IANA time zone of the cron expression; required if CRON_TZ is set, or if TZ would change the times (default: UTC)',
       plainText,
     )
     .option(
@@ -209,8 +209,7 @@ async function schedule(
       'usage',
       "expected a name and a cron expression in quotes before --, as in: holdfast schedule NAME '0 2 * * *' -- ls. Nothing was started",
     )
-  const lacksZone = flags.timeZone === undefined && !isInterval(cron.trim())
-  const zoneWarning = lacksZone ? checkZoneVariables(process.env) : null
+  if (flags.timeZone === undefined && !isInterval(cron.trim())) checkZoneVariables(cron, process.env)
   const { client, runner, options } = await openService(cluster, name, words, {
     ...flags,
     isService: false,
@@ -244,7 +243,6 @@ async function schedule(
   // The schedule drains without a limit, because the runner decides when the drain ends.
   const { interrupted } = runner
   interrupted.addEventListener('abort', () => RunningSchedule.interrupt(running, interrupted.reason))
-  if (zoneWarning !== null) output.remark(zoneWarning)
   // The times depend on the job's history, and a signal must not have to wait for that read.
   void RunningSchedule.upcoming(running, nextRunsShown).then((times) => {
     if (!runner.isStopping) for (const line of describeNextRuns(name, times, timeZone ?? 'UTC')) output.remark(line)

@@ -11,6 +11,7 @@ import { isInterval, parseInterval } from './interval.ts'
 import type { Timetable } from './timetable.ts'
 
 const dayMs = 86_400_000
+const dayMinutes = 1440
 /** Node.js resolves these to a zone that few people mean. `BST`, for example, is Bangladesh instead of Britain. */
 const misleadingZones = /^(?:ACT|ART|AST|BST|ECT|NST|SST)$/i
 /** These stand for several zones, or for a zone with or without daylight saving time. */
@@ -58,6 +59,29 @@ export function parseCron(given: { readonly cron: string; readonly timeZone: str
   if (!isFixedTime || zone === 'utc') return next
   const nextLocal = nextIn('utc')
   return (after) => endOfLateGap(zone, nextLocal(after + offsetAt(zone, after))) ?? next(after)
+}
+
+/** Whether an expression has the same times in UTC as in a zone with these offsets, which are in minutes. */
+export function isUnchangedByOffsets(cron: string, offsets: ReadonlySet<number>): boolean {
+  const shifts = [...offsets].filter((offset) => offset !== 0)
+  if (shifts.length === 0) return true
+  const fields = cron
+    .trim()
+    .replace(/^@hourly$/i, '0 * * * *')
+    .split(/\s+/)
+  const [minute, hour, ...dates] = fields.length === 5 ? fields : fields.slice(1)
+  if (dates.length === 0 || !dates.every((field) => field === '*' || field === '?')) return false
+  let pattern: CronPattern
+  try {
+    pattern = new CronPattern(`${minute} ${hour} * * *`, undefined, { sloppyRanges: true })
+  } catch {
+    // An invalid expression has no times, and `parseCron` explains it.
+    return true
+  }
+  const matches = (time: number): boolean =>
+    Boolean(pattern.hour[Math.floor(time / 60) % 24]) && Boolean(pattern.minute[time % 60])
+  const times = Array.from({ length: dayMinutes }, (_, time) => time).filter(matches)
+  return shifts.every((shift) => times.every((time) => matches(time + dayMinutes + shift)))
 }
 
 function parse<Parsed>(create: () => Parsed, { invalid }: CronChecks): Parsed {
