@@ -49,7 +49,7 @@ function isRunning(watchdog: Watchdog | null): watchdog is Watchdog {
 }
 
 function spawnWatchdog(): Watchdog {
-  // Node.js 20 parses the extra CA certificates at startup, which can take longer than the rest of the start.
+  // Node.js parses the extra CA certificates at startup, and the watchdog needs none.
   const { NODE_OPTIONS: _ours, NODE_EXTRA_CA_CERTS: _unused, [markVariable]: _outer, ...env } = environmentWithoutKey()
   program ??= readFileSync(packageFile('build/bundled/cli/watchdog.js'), 'utf8')
   return spawn(process.execPath, [...flags, '--eval', launcher], {
