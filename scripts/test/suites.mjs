@@ -102,6 +102,7 @@ export const suites = [
       debian('redis-tools', 'redis-cli'),
       debian('rust-coreutils', 'coreutils'),
       debian('openssh-client', 'ssh-agent'),
+      ...[debian('gpg'), debian('gpg-agent')],
       ...namespaces,
     ],
     // The copy in which a mutant runs cannot compile a release.

@@ -1,5 +1,5 @@
 // Tests what the processes that a command leaves behind do to its lock and its result, in each command that supervises
-// one. supervised-command.process.test.ts has the timing and the races.
+// one. supervised-command.process.test.ts has the timing and the races, and agents.process.test.ts the exceptions.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -57,26 +57,6 @@ for (const [args, lock] of [
     if (args[0] === 'schedule') await cli.waitForError('attempt 1: done')
     else if (args[0] !== 'work') t.match(await cli.ended, { code: 0 })
   })
-
-/** ssh-agent hides its environment from all but a privileged root, and so counts as a daemon for other users. */
-function canReadEnvironment(pid: number): boolean {
-  try {
-    return readFileSync(`/proc/${pid}/environ`).length > 0
-  } catch {
-    return false
-  }
-}
-
-t.test('an ssh-agent is named while it keeps the lock, and is never killed', concurrent(), async (t) => {
-  const script = 'eval "$(ssh-agent -s)" >/dev/null; echo $SSH_AGENT_PID >child'
-  const { cli, child } = await leaveChild(t, ['run', 'agent'], script)
-  t.teardown(() => void (isAlive(child) && process.kill(child)))
-  const report = new RegExp(`waiting for leftover processes: ssh-agent \\(pid ${child}\\).*--linger`)
-  await until('run has ended or named the agent', async () => cli.hasEnded || report.test(cli.err))
-  t.same([isAlive(child), await isFree(url, 'agent')], [true, !canReadEnvironment(child)])
-  process.kill(child)
-  t.match(await cli.ended, { code: 0 })
-})
 
 t.test('a child that is stopped at the end of --linger leaves the result of the command', concurrent(), async (t) => {
   const { cli, child } = await leaveChild(t, ['run', '--once', 'today', '--linger', '100ms', 'limited'])

@@ -40,7 +40,7 @@ async function supervise(
   const lease = { remainingMs: 60_000 }
   const lock = { name: 'job', token: 1, signal, remainingMs: () => lease.remainingMs }
   const command = ['sh', '-c', `cd "$0" || exit; ${script}`, directory]
-  const options = { command, mark, sharedSession: null, graceMs, lingerMs, forwardsReload }
+  const options = { command, mark, sharedSession: null, graceMs, lingerMs, disownsAgents: true, forwardsReload }
   const supervised = await startSupervised({ ...options, lock, warn, inform: warn, watchdog })
   const passDeadline = () => watchdog.sendDeadline({ at: systemClock.now(), remainingMs: 0 })
   const ended = supervised.end()

@@ -138,7 +138,9 @@ Signals:
   When the command exits, its remaining descendants keep the lock until they
   have exited too. A signal, the loss of the lock or the end of --linger stops
   them with SIGTERM, and SIGKILL after --grace. In the first two cases, holdfast
-  fails even if the command exited with 0.
+  fails even if the command exited with 0. An agent, which has left the
+  command's session and discards its stdin, stdout and stderr, is neither
+  awaited nor stopped.
 
 Run-once jobs:
   With --once, the run is complete when the command exits with 0 on one host.

@@ -15,6 +15,7 @@
 // command remains a member until the kernel says that its pid is unused, and so does the command's own process group.
 // The main process is known from the start, and other hidden processes are found as the children of visible ones.
 import { switchOf } from '../../base/switches.ts'
+import { hasGivenUpStreams } from './agents.ts'
 import { hiddenProcess, ProcFs } from './procfs.ts'
 import type { Placement, Process } from './procfs.ts'
 
@@ -79,6 +80,8 @@ export class ProcessTree {
   #known = new Map<number, Process>()
   /** The other pids of the last scan. */
   #foreign = new Set<number>()
+  /** The processes that no longer belong to the command, although they may have its mark, by pid. */
+  readonly #disowned = new Map<number, TrackedProcess>()
   #emptyScans = 0
   #isKilled = false
   #hasSeenHidden = false
@@ -98,6 +101,11 @@ export class ProcessTree {
   /** Whether descendants may have been missed: those of a hidden process can be found only in the command's own group. */
   get mayBeIncomplete(): boolean {
     return this.#hasSeenHidden && this.#leader?.sharedSession !== null
+  }
+
+  /** The agents that have been disowned. Some may have exited. */
+  get disowned(): readonly TrackedProcess[] {
+    return [...this.#disowned.values()]
   }
 
   started(leader: Leader): void {
@@ -168,11 +176,39 @@ export class ProcessTree {
    */
   disownDaemons(): readonly Member[] {
     const before = this.#members()
-    const home = this.#leader?.sharedSession ?? this.#leader?.pid
+    const home = this.#homeSession
     if (before.every(({ session }) => session === home)) return []
     for (const { pid, session } of this.#known.values()) if (session !== home) this.#known.delete(pid)
     this.scan()
     return before.filter((member) => !this.#known.has(member.pid) && this.#reread(member)?.isDead === false)
+  }
+
+  /**
+   * Disowns and returns the agents among the members of the last scan: processes that have left the command's session,
+   * have no ancestor in the command, and have given up their standard streams. Each of their children is judged by itself.
+   */
+  disownAgents(): readonly Member[] {
+    const agents: Member[] = []
+    // Parents come first, so they are disowned before their children are judged.
+    for (const found of this.#liveProcesses()) {
+      if (found.session === this.#homeSession || this.#known.has(found.parent)) continue
+      if (this.#processes === null || !hasGivenUpStreams(this.#processes, found)) continue
+      this.disown([found])
+      agents.push(found)
+    }
+    return agents
+  }
+
+  /** Excludes processes from all later scans and signals. */
+  disown(processes: readonly TrackedProcess[]): void {
+    for (const disowned of processes) {
+      this.#disowned.set(disowned.pid, disowned)
+      if (isSameProcess(disowned, this.#known.get(disowned.pid))) this.#known.delete(disowned.pid)
+    }
+  }
+
+  isDisowned(member: Member): boolean {
+    return isSameProcess(member, this.#disowned.get(member.pid))
   }
 
   /** Whether the member runs under a nested `holdfast run`, which forwards signals to it. */
@@ -189,10 +225,12 @@ export class ProcessTree {
 
   /**
    * Signals members that a scan has just returned. A group in one of the command's own sessions is signaled as a whole,
-   * so that no fork escapes. Any other group may contain foreign processes.
+   * so that no fork escapes. Any other group may contain foreign or disowned processes.
    */
   signal(members: readonly Member[], signal: NodeJS.Signals): void {
-    const isOwn = (session: number): boolean => this.#sessions.has(session) || session === this.#leader?.pid
+    const withAgents = new Set(this.disowned.map(({ session }) => session))
+    const isOwn = (session: number): boolean =>
+      (this.#sessions.has(session) && !withAgents.has(session)) || session === this.#leader?.pid
     const targets = new Set(members.map(({ pid, group, session }) => (isOwn(session) ? -group : pid)))
     for (const target of targets) sendSignal(target, signal)
   }
@@ -241,6 +279,11 @@ export class ProcessTree {
     }
   }
 
+  /** The session in which the command was started. */
+  get #homeSession(): number | undefined {
+    return this.#leader?.sharedSession ?? this.#leader?.pid
+  }
+
   /** The id of the command's own session and group, as long as its leader keeps that id from being reused. */
   #reservedGroup(): number | null {
     const leader = this.#leader
@@ -267,13 +310,17 @@ export class ProcessTree {
     return [hiddenProcess({ pid: -group, parent: group, group, session: group, startedAt: 0 })]
   }
 
+  #members(): readonly Member[] {
+    return [...this.#liveProcesses(), ...this.#hiddenRestOfGroup()]
+  }
+
   /**
    * Parents come first, because a shell whose child is signaled before it would start its next step. The watchdog of a
    * nested `run` is spared: it exits by itself once it has killed its own command.
    */
-  #members(): readonly Member[] {
+  #liveProcesses(): readonly Process[] {
     const alive = [...this.#known.values()].filter((found) => !found.isDead && !isWatchdog(found))
-    return [...alive.sort((a, b) => a.startedAt - b.startedAt || a.pid - b.pid), ...this.#hiddenRestOfGroup()]
+    return alive.sort((a, b) => a.startedAt - b.startedAt || a.pid - b.pid)
   }
 
   /** Replaces `#known` and `#foreign`. Returns whether the listings were conclusive. */
@@ -290,6 +337,7 @@ export class ProcessTree {
         if (skipped.has(pid)) this.#foreign.add(pid)
         if (this.#known.has(pid) || this.#foreign.has(pid)) continue
         const found = processes.read(pid)
+        if (found !== null && this.isDisowned(found)) continue
         const isGone = found === null || found.isDead
         const isOurs = found && (isSameProcess(found, before.get(pid)) || this.#isOurs(found, processes))
         if (isGone || isOurs === null) conclusive = 0

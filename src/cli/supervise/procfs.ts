@@ -141,6 +141,26 @@ export class ProcFs {
     })
   }
 
+  /** Returns the targets of stdin, stdout and stderr, with null for a closed one. Returns null if they cannot be read. */
+  streamsOf(pid: number): readonly (string | null)[] | null {
+    const directory = `${this.#directory}/${pid}/fd`
+    return orNull(() => {
+      const open = readdirSync(directory)
+      return ['0', '1', '2'].map((fd) => (open.includes(fd) ? readlinkSync(`${directory}/${fd}`) : null))
+    })
+  }
+
+  /** Returns the path of the process's executable, or an empty string if it cannot be read. */
+  programOf(pid: number): string {
+    return orNull(() => readlinkSync(`${this.#directory}/${pid}/exe`)) ?? ''
+  }
+
+  /** Returns a number that stays the same until the process runs again, or null if it is not sleeping. */
+  sleepOf(pid: number): number | null {
+    const [, sleeps] = /^State:\s+S.*^voluntary_ctxt_switches:\s+(\d+)/ms.exec(this.#text(`${pid}/status`)) ?? []
+    return sleeps === undefined ? null : Number(sleeps)
+  }
+
   /** Returns null if the process does not exist, or is hidden. */
   read(pid: number): Process | null {
     try {

@@ -39,6 +39,8 @@ export interface CommandOptions extends LaunchOptions {
   readonly lingerMs: number
   /** Replaces `lingerMs` if the command's exit code is not 0. */
   readonly lingerAfterFailureMs?: number | undefined
+  /** Whether an agent that the command leaves behind, such as gpg-agent, is neither awaited nor killed. */
+  readonly disownsAgents: boolean
   /** A wait for leftover processes is reported after this time. */
   readonly quietLingerMs?: number | undefined
   /** Whether a reload signal also goes to the descendants that handle it, and not only to the main process. */
@@ -352,7 +354,11 @@ export class SupervisedCommand {
     this.#stopping.clear()
     const limit = lingerMs === Infinity ? 'until they exit' : `for up to ${durationText(lingerMs)}`
     const mustStop = (): boolean => this.isLosingLock || this.#interruption !== null
-    await this.#waitWhile((waitedMs) => waitedMs < lingerMs && !mustStop(), {
+    const mayWait = (waitedMs: number): boolean => {
+      if (this.#options.disownsAgents) this.#disownAgents()
+      return waitedMs < lingerMs && !mustStop()
+    }
+    await this.#waitWhile(mayWait, {
       afterMs: quietLingerMs ?? defaultQuietLingerMs,
       report: (names) =>
         warn(
@@ -361,6 +367,13 @@ export class SupervisedCommand {
         ),
     })
     return this.#isGone || mustStop() ? 'ended' : 'limit reached'
+  }
+
+  #disownAgents(): void {
+    const agents = this.#tree.disownAgents()
+    if (agents.length === 0) return
+    this.#options.watchdog.sendDisowned(this.#tree.disowned)
+    this.#options.warn(`the command left detached processes that keep running without the lock: ${namesOf(agents)}`)
   }
 
   #terminateLeftovers(): Promise<void> {
@@ -406,11 +419,13 @@ export class SupervisedCommand {
       const members = this.#tree.scan()
       const waitedMs = elapsedMs({ from, to: systemClock.now() })
       if (this.#isGone || !step(waitedMs, members)) return
-      if (slow !== undefined && !isReported && waitedMs >= slow.afterMs && members.length > 0) {
+      // The step may have disowned some.
+      const remaining = members.filter((member) => !this.#tree.isDisowned(member))
+      if (slow !== undefined && !isReported && waitedMs >= slow.afterMs && remaining.length > 0) {
         isReported = true
-        slow.report(namesOf(members))
+        slow.report(namesOf(remaining))
       }
-      await sleep(waitedMs >= slowWaitMs && members.length > 0 ? slowScanEveryMs : scanEveryMs)
+      await sleep(waitedMs >= slowWaitMs && remaining.length > 0 ? slowScanEveryMs : scanEveryMs)
       await awaitTurn()
     }
   }

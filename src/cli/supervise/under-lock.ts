@@ -26,6 +26,7 @@ export interface PreparedCommand {
   readonly graceMs: number
   readonly lingerMs: number
   readonly lingerAfterFailureMs: number
+  readonly disownsAgents: boolean
   readonly forwardsReload: boolean
   readonly mark: string
   readonly watchdog: WatchdogLink
@@ -83,6 +84,8 @@ export async function prepare(options: {
   const { command, output, lingerMs = Infinity, forwardsReload, maxHoldMs = Infinity } = options
   // The orphans of a crashed service must not keep it from being replaced. Its failure is reported in any case.
   const lingerAfterFailureMs = options.lingerMs ?? (options.isService === true ? 0 : Infinity)
+  // The command of a service may start a daemon, which is then the work that needs the lock.
+  const disownsAgents = options.isService !== true
   if ((options.graceMs ?? 0) > maxHoldMs / 2)
     throw new Failure('usage', '--grace must be at most half of --max-hold. Nothing was started')
   const ttlMs = Math.min(options.ttlMs, maxHoldMs)
@@ -95,7 +98,7 @@ export async function prepare(options: {
   requireExecutable(command[0] ?? '')
   try {
     const guard = await startWatchdog((message) => output.remark(message))
-    return { command, graceMs, lingerMs, lingerAfterFailureMs, forwardsReload, ...guard }
+    return { command, graceMs, lingerMs, lingerAfterFailureMs, disownsAgents, forwardsReload, ...guard }
   } catch (error) {
     throw new Failure('cannot_run', `cannot start the watchdog process: ${String(error)}. The lock was not acquired`)
   }

@@ -98,6 +98,11 @@ export class WatchdogLink {
     this.#send({ kind: 'reaped' })
   }
 
+  /** `processes` are all that have been disowned so far, because a replacement gets only the last of these messages. */
+  sendDisowned(processes: readonly TrackedProcess[]): void {
+    this.#send({ kind: 'disowned', processes })
+  }
+
   sendDeadline({ at, remainingMs }: Deadline): void {
     this.#send({ kind: 'deadline', at, remainingMs })
   }

@@ -12,6 +12,8 @@ export type WatchdogMessage =
   | { readonly kind: 'tracked'; readonly processes: readonly TrackedProcess[] }
   /** `run` has reaped the command's main process, so its pid may soon be reused. */
   | { readonly kind: 'reaped' }
+  /** These processes no longer belong to the command, and must not be killed. */
+  | { readonly kind: 'disowned'; readonly processes: readonly TrackedProcess[] }
   /** At the instant `at`, the lock was guaranteed for another `remainingMs`. Replaces earlier deadlines. */
   | { readonly kind: 'deadline'; readonly at: Instant; readonly remainingMs: number }
   /** Asks for a response, which shows that the watchdog is still reading its messages. */
@@ -33,7 +35,8 @@ export function writeMessage(message: WatchdogMessage): string {
     case 'leader':
       return `leader ${message.leader.pid} ${message.leader.startedAt} ${message.leader.sharedSession ?? '-'}\n`
     case 'tracked':
-      return `tracked ${message.processes.map(writeProcess).join(';')}\n`
+    case 'disowned':
+      return `${message.kind} ${message.processes.map(writeProcess).join(';')}\n`
     case 'deadline':
       return `deadline ${message.at.monotonicMs} ${message.at.sinceBootMs ?? '-'} ${message.remainingMs}\n`
     case 'reaped':
@@ -52,7 +55,8 @@ export function readMessage(line: string): WatchdogMessage | null {
     const sharedSession = third === '-' ? null : Number(third)
     return { kind, leader: { pid: Number(first), startedAt: Number(second), sharedSession } }
   }
-  if (kind === 'tracked') return { kind, processes: first.split(';').flatMap((text) => readProcess(text) ?? []) }
+  if (kind === 'tracked' || kind === 'disowned')
+    return { kind, processes: first.split(';').flatMap((text) => readProcess(text) ?? []) }
   if (kind !== 'deadline' || third === '') return null
   const at = { monotonicMs: Number(first), sinceBootMs: second === '-' ? null : Number(second) }
   return { kind, at, remainingMs: Number(third) }

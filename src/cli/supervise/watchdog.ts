@@ -83,6 +83,9 @@ function handle(message: WatchdogMessage): void {
     case 'tracked':
       tree?.adopt(message.processes)
       return
+    case 'disowned':
+      tree?.disown(message.processes)
+      return
     case 'reaped':
       command = 'reaped'
       tree?.leaderReaped()
