@@ -62,7 +62,7 @@ t.test('close-sessions leaves a lock with its holder, unless it is forced', asyn
   const close = (...flags: string[]) => holdfast(t, ['close-sessions', ...flags, String(session)], here)
   t.match(await close(), { code: 0, out: 'revoked 1 session\n', err: /stays held.*--force/ })
   t.match((await holdfast(t, ['show', 'scanner'], here)).out, 'revoked, ends within')
-  t.match(await close('--revoke', '--force'), { code: 112 })
+  t.match(await close('--revoke'), { code: 112, err: /unknown option '--revoke'/ })
   t.match(await close('--force'), { code: 0, out: 'closed 1 session\n', err: /^$/ })
   t.ok(await isFree(url, 'scanner'))
 })

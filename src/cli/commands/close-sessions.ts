@@ -1,6 +1,6 @@
 // `close-sessions`: revokes sessions, or with `--force` closes them at once. All sessions are selected before any is
 // ended, so a program that replaces each of its sessions cannot keep the command running forever.
-import { InvalidArgumentError, Option } from 'commander'
+import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
 import { isHoldfastError } from '../../client/internal.ts'
 import type { Operations } from '../../client/internal.ts'
@@ -45,7 +45,6 @@ export function addCloseSessions(program: Command): void {
       'close the sessions at once; their locks pass on (after any lock delay) although a client may still be working',
       false,
     )
-    .addOption(new Option('--revoke', 'the default').conflicts('force').hideHelp())
     .option('--identity <identity>', 'select sessions that this authenticated identity opened', notEmpty)
     .option('--name <name>', 'select sessions with this name, which any client can choose', notEmpty)
     .option(
