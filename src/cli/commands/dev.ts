@@ -183,10 +183,11 @@ function hideFromGit(): void {
   writeFileSync(`${baseDirectory}/.gitignore`, '*\n')
 }
 
+/** The request has an agent of its own, because the global one may use a proxy even for loopback. */
 async function isReady(url: string): Promise<boolean> {
-  try {
-    return (await fetch(`${url}/readyz`)).ok
-  } catch {
-    return false
-  }
+  const { get } = await import('node:http')
+  return new Promise((resolve) => {
+    const request = get(`${url}/readyz`, { agent: false }, (response) => resolve(response.resume().statusCode === 200))
+    request.on('error', () => resolve(false))
+  })
 }
