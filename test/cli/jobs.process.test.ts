@@ -129,3 +129,17 @@ t.test('a paused job is neither failed nor overdue, and cron skips its runs inst
   await client.resume('held/')
   t.match(await waiting, { code: 0, out: 'ran\n' })
 })
+
+t.test('a command that a real-time signal has killed has not completed its run', async (t) => {
+  const stateOf = async (job: string) => (await holdfast(t, ['runs', job, '--failures'], here)).out
+  t.match(await holdfast(t, once('kill -40 $$', 'killed'), here), { code: 168 })
+  t.match(await stateOf('killed'), /^a day +1 .* exit code 168$/m)
+  const args = ['schedule', 'killed-schedule', '@daily', '--catch-up', '48h', '--', 'sh', '-c', 'kill -64 $$']
+  await t.resolves(start(t, args, here).waitForError('attempt 1: exit code 192'))
+})
+
+t.test('the command of a job is a child of holdfast, and keeps its exit code and its signal', async (t) => {
+  const child = start(t, once('echo $PPID; exit 168', 'child'), here)
+  t.match(await child.ended, { code: 168, out: `${child.pid}\n` })
+  t.match(await holdfast(t, once('kill -KILL $$', 'signaled'), here), { code: 137 })
+})

@@ -6,6 +6,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
 import { ProcessTree } from '../../src/cli/supervise/process-tree.ts'
+import { spawnDirectly } from '../../src/cli/supervise/spawner.ts'
 import { startSupervised } from '../../src/cli/supervise/supervised-command.ts'
 import { awaitTurn } from '../../src/cli/supervise/turns.ts'
 import { systemClock } from '../../src/client/shared/clock.ts'
@@ -41,7 +42,7 @@ async function supervise(
   const lock = { name: 'job', token: 1, signal, remainingMs: () => lease.remainingMs }
   const command = ['sh', '-c', `cd "$0" || exit; ${script}`, directory]
   const options = { command, mark, sharedSession: null, graceMs, lingerMs, disownsAgents: true, forwardsReload }
-  const supervised = await startSupervised({ ...options, lock, warn, inform: warn, watchdog })
+  const supervised = await startSupervised({ ...options, spawn: spawnDirectly, lock, warn, inform: warn, watchdog })
   const passDeadline = () => watchdog.sendDeadline({ at: systemClock.now(), remainingMs: 0 })
   const ended = supervised.end()
   t.teardown(async () => void (supervised.deliver('SIGKILL'), await ended))

@@ -39,6 +39,7 @@ import type { HoldLimitFlags, MultiLockFlags, ModeFlags, OnceFlags, PositionFlag
 import { isEnclosingRun } from '../common/enclosing-runs.ts'
 import { isUnderNohup } from '../supervise/inheritance.ts'
 import { signalCode, SignalHandler } from '../supervise/signals.ts'
+import { startSpawnThread } from '../supervise/spawn-thread.ts'
 import { printable } from '../output/table.ts'
 import { commandAfterDashes, prepare, runUnderLock } from '../supervise/under-lock.ts'
 import type { PreparedCommand, UnderLockOptions } from '../supervise/under-lock.ts'
@@ -262,11 +263,12 @@ async function runLocked({ cluster, client, name, flags, prepared, signals }: Ru
     waitMs: isSkipped ? 0 : flags.wait,
     signal: signals.ended,
   }
+  using thread = flags.once === undefined ? null : await startSpawnThread()
   using remarks = explainWait(cluster, name, flags.also)
   const runNow = async (lock: UnderLockOptions['lock']): Promise<RunResult> => {
     remarks[Symbol.dispose]()
     const grantedAt = systemClock.now()
-    const end = await runUnderLock({ lock, prepared, signals, output })
+    const end = await runUnderLock({ lock, prepared, spawn: thread?.spawn, signals, output })
     if (end.kind === 'ended') return end
     // The command is stopped a grace period plus a margin before `--max-hold`, so it may exit before the loss is
     // reported.

@@ -12,6 +12,8 @@ import { isKeyRejection, KeyRotation } from './key-rotation.ts'
 import { warnOfZombies } from './pid1.ts'
 import { Shutdown } from './shutdown.ts'
 import type { SignalHandler } from './signals.ts'
+import { startSpawnThread } from './spawn-thread.ts'
+import { spawnDirectly } from './spawner.ts'
 import { startSupervised } from './supervised-command.ts'
 import type { SupervisedCommand } from './supervised-command.ts'
 import { awaitTurn } from './turns.ts'
@@ -95,11 +97,13 @@ export class CommandRunner {
     const guard = await startWatchdog(warn)
     let supervised: SupervisedCommand
     try {
+      using thread = lock.run === null ? null : await startSpawnThread()
+      const spawn = thread?.spawn ?? spawnDirectly
       await awaitTurn()
       await waitForRenewal(lock, prepared.graceMs, lock.signal)
       lock.assertHeld()
       // Several commands cannot share a terminal, so each gets its own session.
-      const options = { ...prepared, ...guard, lock, variables, sharedSession: null, warn, inform: warn }
+      const options = { ...prepared, ...guard, lock, variables, sharedSession: null, spawn, warn, inform: warn }
       supervised = await startSupervised(options)
     } catch (error) {
       guard.watchdog.done()

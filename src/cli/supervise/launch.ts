@@ -5,26 +5,20 @@
 // process group of `run`, as under flock(1). Its processes then need another mark that, like a session id, survives
 // `env -i` and the exit of their parent. That mark is the soft limit RLIMIT_LOCKS, which every child inherits and Linux
 // does not enforce. Where prlimit(1) cannot set it, the command gets its own session at a terminal too.
-import { spawn } from 'node:child_process'
-import type { ChildProcess } from 'node:child_process'
 import { findCommand } from './find-command.ts'
 import { inheritedStdio, isUnderNohup } from './inheritance.ts'
 import { markAsLimit } from './process-tree.ts'
 import type { Leader } from './process-tree.ts'
 import { ProcFs } from './procfs.ts'
 import { withOriginalBytes } from './raw-arguments.ts'
+import type { Spawned, Spawner } from './spawner.ts'
 
 export interface LaunchOptions {
   readonly command: readonly string[]
   readonly mark: string
   /** The result of `terminalSession`. */
   readonly sharedSession: number | null
-}
-
-interface Launch {
-  readonly child: ChildProcess
-  /** Null if the command could not be spawned. `child` then emits the error. */
-  readonly leader: Leader | null
+  readonly spawn: Spawner
 }
 
 /** Returns the session of this process if it has a terminal that a command can share, or else null. */
@@ -35,13 +29,15 @@ export function terminalSession(): number | null {
   return canShare && wrapper('prlimit').length > 0 ? self.session : null
 }
 
-export function launch({ command, mark, sharedSession }: LaunchOptions, env: NodeJS.ProcessEnv): Launch {
+export function launch({ command, mark, sharedSession, spawn }: LaunchOptions, env: NodeJS.ProcessEnv): Spawned {
   const prlimit = sharedSession === null ? [] : wrapper('prlimit', `--locks=${markAsLimit(mark)}:`, '--')
   const [name = '', ...args] = [...prlimit, ...(isUnderNohup ? wrapper('nohup') : []), ...withOriginalBytes(command)]
-  const child = spawn(name, args, { stdio: inheritedStdio, detached: sharedSession === null, env })
-  const { pid } = child
-  if (pid === undefined) return { child, leader: null }
-  return { child, leader: { pid, startedAt: ProcFs.ofThisSystem()?.read(pid)?.startedAt ?? 0, sharedSession } }
+  return spawn({ name, args, options: { stdio: inheritedStdio, detached: sharedSession === null, env } })
+}
+
+/** Describes a process that has just been launched. */
+export function leaderOf(pid: number, { sharedSession }: LaunchOptions): Leader {
+  return { pid, startedAt: ProcFs.ofThisSystem()?.read(pid)?.startedAt ?? 0, sharedSession }
 }
 
 /** Returns the words that start a system program which replaces itself with the command, or none if it is missing. */

@@ -4,6 +4,8 @@ import { closeSync, lstatSync, openSync, readdirSync, readFileSync, readlinkSync
 /** The bits `PF_EXITING` and `PF_KTHREAD` in the flags field of /proc/PID/stat. */
 const exitingFlag = 0x00000004
 const kernelThreadFlag = 0x00200000
+/** The bits of an exit status that hold the signal, as in `WTERMSIG`. */
+const signalBits = 0x7f
 
 export interface Process {
   readonly pid: number
@@ -24,6 +26,8 @@ export interface Process {
   readonly isExiting: boolean
   /** The process has exited but has not been reaped yet (a zombie). */
   readonly isDead: boolean
+  /** The signal that has ended a zombie. Null if there was none, or if the process belongs to another user. */
+  readonly fatalSignal: number | null
   /** The main thread has exited, so /proc shows the process as a zombie although other threads still run. */
   readonly isWithoutMainThread: boolean
   /** The process exists, but /proc does not show it. Its other fields are then estimates. */
@@ -42,6 +46,7 @@ export function hiddenProcess(placement: Placement): Process {
     hasNoEnvironment: true,
     isExiting: false,
     isDead: false,
+    fatalSignal: null,
     isWithoutMainThread: false,
     isHidden: true,
   }
@@ -185,6 +190,7 @@ export class ProcFs {
         startedAt: Number(field(22)),
         isExiting: (flags & exitingFlag) !== 0 && !isWithoutMainThread,
         isDead: field(3) === 'X' || (isZombie && !isWithoutMainThread),
+        fatalSignal: isZombie ? Number(field(52)) & signalBits || null : null,
         isWithoutMainThread,
         isHidden: false,
       }

@@ -87,6 +87,6 @@ export function raiseCaughtSignal(exitCode: number): void {
 }
 
 /** Returns the exit code that shells report for a process terminated by this signal. */
-export function signalCode(signal: NodeJS.Signals): number {
-  return 128 + constants.signals[signal]
+export function signalCode(signal: NodeJS.Signals | number): number {
+  return 128 + (typeof signal === 'number' ? signal : constants.signals[signal])
 }

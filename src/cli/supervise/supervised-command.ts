@@ -6,10 +6,8 @@
 //
 // A worker may stop a hundred commands at once, in the thread that renews its locks. Their signals cannot wait, so they
 // use the quick methods of the process tree. Each full scan waits for a turn of its own (turns.ts).
-import { once } from 'node:events'
 import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ChildProcess } from 'node:child_process'
 import { categoryOf, clusterOfLock, elapsedMs, isRevocation, systemClock } from '../../client/internal.ts'
 import type { ClientLock, Lock } from '../../client/internal.ts'
 import { dueAction, remainingOf } from './deadline.ts'
@@ -18,11 +16,12 @@ import { durationText } from '../output/durations.ts'
 import { printable } from '../output/table.ts'
 import { enclosingEnvironment } from '../common/enclosing-runs.ts'
 import { GroupSignals } from './group-signals.ts'
-import { launch } from './launch.ts'
+import { launch, leaderOf } from './launch.ts'
 import type { LaunchOptions } from './launch.ts'
 import { environmentWithoutKey, markVariable, ProcessTree, scanEveryMs, sendSignal } from './process-tree.ts'
 import type { Leader, Member } from './process-tree.ts'
 import { signalCode } from './signals.ts'
+import type { Exit } from './spawner.ts'
 import { startTracking } from './tracking.ts'
 import { awaitTurn } from './turns.ts'
 import type { WatchdogLink } from './watchdog-link.ts'
@@ -81,16 +80,16 @@ const reloadSignals: readonly NodeJS.Signals[] = ['SIGHUP', 'SIGUSR1', 'SIGUSR2'
 export async function startSupervised(options: CommandOptions): Promise<SupervisedCommand> {
   const { watchdog } = options
   watchdog.sendDeadline(deadlineOf(options))
-  const { child, leader } = launch(options, environmentFor(options))
-  if (leader === null) throw (await once(child, 'error'))[0]
+  const spawned = launch(options, environmentFor(options))
+  if (spawned.pid === null) throw await spawned.error
+  const leader = leaderOf(spawned.pid, options)
   // Send the pid before any await, so that the watchdog can find the command if this process is killed now.
   watchdog.sendLeader(leader)
-  return new SupervisedCommand(options, child, leader)
+  return new SupervisedCommand(options, leader, spawned.onExit)
 }
 
 export class SupervisedCommand {
   readonly #options: CommandOptions
-  readonly #child: ChildProcess
   readonly #leader: Leader
   readonly #tree: ProcessTree
   /** Null if the command has its own process group. */
@@ -99,6 +98,8 @@ export class SupervisedCommand {
   readonly #exit: Promise<void>
   /** The pids that have been asked to stop. Many programs skip their cleanup when they are asked twice. */
   readonly #stopping = new Set<number>()
+  /** How the main process has ended. Null while it runs. */
+  #status: Exit | null = null
   #timer: NodeJS.Timeout | null = null
   /** The last deadline sent to the watchdog. */
   #lastSent: Deadline | null = null
@@ -121,15 +122,15 @@ export class SupervisedCommand {
   /** The first scan after the exit of the main process. Null until that exit. */
   #exitScan: Promise<void> | null = null
 
-  constructor(options: CommandOptions, child: ChildProcess, leader: Leader) {
+  constructor(options: CommandOptions, leader: Leader, onExit: (listener: (exit: Exit) => void) => void) {
     this.#options = options
-    this.#child = child
     this.#leader = leader
     this.#tree = new ProcessTree(options.mark)
     this.#tree.started(leader)
     this.#groupSignals = leader.sharedSession === null ? null : new GroupSignals(this.#forward)
     this.#exit = new Promise((resolve) => (this.#resolveExit = resolve))
-    child.once('exit', () => {
+    onExit((status) => {
+      this.#status = status
       this.#exitScan = this.#scanAfterExit()
       this.#resolveExit()
     })
@@ -154,7 +155,7 @@ export class SupervisedCommand {
 
   /** The exit code of the main process. Null while it runs, or if a signal ended it. */
   get exitCode(): number | null {
-    return this.#child.exitCode
+    return this.#status?.code ?? null
   }
 
   /** Resolves when all of the command's processes have exited, or the lock has ended and some cannot be killed. */
@@ -163,7 +164,8 @@ export class SupervisedCommand {
     await this.#trackUntilExit()
     // A later loss of the lock does not concern the main process, so decide its result now.
     const isLost = this.isLosingLock
-    const { exitCode, signalCode: signal } = this.#child
+    const { exitCode } = this
+    const signal = this.#status?.signal ?? null
     // After a suspension, the exit can precede the overdue timer, or follow a renewal that the watchdog got too late.
     const wasKilled = exitCode !== 0 && this.#options.watchdog.hasKilled()
     await this.#groupSignals?.catchUp()
@@ -232,7 +234,7 @@ export class SupervisedCommand {
 
   async #scanAfterExit(): Promise<void> {
     const isGroupEmpty = !sendSignal(-this.#leader.pid, 0)
-    this.#hasEndedInTime = isGroupEmpty && !this.#isKilled && this.#child.signalCode !== 'SIGKILL'
+    this.#hasEndedInTime = isGroupEmpty && !this.#isKilled && this.#status?.signal !== constants.signals.SIGKILL
     await awaitTurn()
     this.#tree.leaderReaped()
     this.#hadLeftovers = !this.#tree.isGone
@@ -243,7 +245,7 @@ export class SupervisedCommand {
   }
 
   get #hasExited(): boolean {
-    return this.#child.exitCode !== null || this.#child.signalCode !== null
+    return this.#status !== null
   }
 
   get #isGone(): boolean {

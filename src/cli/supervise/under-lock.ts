@@ -17,6 +17,8 @@ import type { CommandResult, CommandOptions, SupervisedCommand } from './supervi
 import type { Output } from '../output/output.ts'
 import { signalCode } from './signals.ts'
 import type { SignalHandler } from './signals.ts'
+import { spawnDirectly } from './spawner.ts'
+import type { Spawner } from './spawner.ts'
 import { printable } from '../output/table.ts'
 import { WatchdogLink } from './watchdog-link.ts'
 
@@ -41,6 +43,8 @@ type HeldLock = CommandOptions['lock'] &
 export interface UnderLockOptions {
   readonly lock: HeldLock
   readonly prepared: PreparedCommand
+  /** The command of a job needs `startSpawnThread`. */
+  readonly spawn?: Spawner | undefined
   readonly signals: SignalHandler
   readonly output: Output
 }
@@ -131,7 +135,8 @@ function requireExecutable(name: string): void {
 }
 
 /** Runs the command. When this resolves, the lock has been released or lost. */
-export async function runUnderLock({ lock, prepared, signals, output }: UnderLockOptions): Promise<CommandResult> {
+export async function runUnderLock(options: UnderLockOptions): Promise<CommandResult> {
+  const { lock, prepared, spawn = spawnDirectly, signals, output } = options
   await waitForRenewal(lock, prepared.graceMs, signals.ended)
   // A termination signal arrived together with the grant, so do not start the command.
   if (signals.ended.aborted) {
@@ -153,7 +158,7 @@ export async function runUnderLock({ lock, prepared, signals, output }: UnderLoc
   if (sharedSession !== null) signals.restoreJobControl()
   let supervised: SupervisedCommand
   try {
-    supervised = await startSupervised({ ...prepared, lock, sharedSession, quietLingerMs, warn, inform })
+    supervised = await startSupervised({ ...prepared, lock, sharedSession, spawn, quietLingerMs, warn, inform })
   } catch (error) {
     prepared.watchdog.done()
     await release(lock, reportOf(`the command could not be started: ${String(error)}`, null), output)
