@@ -240,7 +240,7 @@ $guard$;
 
 -- Tables with a token in each row
 --
--- This is weaker than holdfast_guard, because a DELETE carries no token, and removes the row's token with the row.
+-- This is weaker than holdfast_guard, because a DELETE removes the row's token, so a former holder can insert the row again.
 
 CREATE OR REPLACE FUNCTION holdfast_refuse_stale_row() RETURNS trigger
 LANGUAGE plpgsql AS $guard$
@@ -281,10 +281,51 @@ BEGIN
 END
 $guard$;
 
--- Adds the column fencing_token to a table, and triggers that reject an INSERT or UPDATE with a missing or lower token.
+-- A DELETE has no column for a token, so its transaction states one with SET LOCAL holdfast.fencing_token. A TRUNCATE also
+-- removes rows that its snapshot does not show, so no token can permit it.
+--
+-- An UPDATE that moves a row to another partition also fires the DELETE triggers. It has already passed the checks above,
+-- and leaves a marker that names the version of its row. Statements inside other triggers have markers of their own.
+CREATE OR REPLACE FUNCTION holdfast_check_removal() RETURNS trigger
+LANGUAGE plpgsql AS $guard$
+DECLARE
+  marker text := 'holdfast.updated_row_' || pg_trigger_depth();
+  stated text;
+BEGIN
+  IF TG_OP = 'UPDATE' THEN
+    PERFORM set_config(marker, TG_RELID || OLD.ctid::text, true);
+    RETURN NEW;
+  END IF;
+  IF nullif(current_setting('holdfast.allow_unguarded', true), '')::boolean THEN
+    RETURN OLD;
+  END IF;
+  IF TG_OP = 'TRUNCATE' THEN
+    RAISE EXCEPTION 'a TRUNCATE of % cannot check the tokens of its rows: use DELETE', TG_RELID::regclass
+      USING ERRCODE = 'LK400', SCHEMA = TG_TABLE_SCHEMA, TABLE = TG_TABLE_NAME,
+        HINT = 'For a migration or a repair, run SET LOCAL holdfast.allow_unguarded = on.';
+  END IF;
+  IF current_setting(marker, true) = TG_RELID || OLD.ctid::text THEN
+    RETURN OLD;
+  END IF;
+  stated := substring(current_setting('holdfast.fencing_token', true) FROM '^[0-9]{1,16}$');
+  IF stated IS NULL OR stated::bigint NOT BETWEEN 1 AND 9007199254740991 THEN
+    RAISE EXCEPTION 'a DELETE from % must state the token of its lock, from 1 to 2^53 - 1: '
+        'run SET LOCAL holdfast.fencing_token = TOKEN earlier in the same transaction', TG_RELID::regclass
+      USING ERRCODE = 'LK400', SCHEMA = TG_TABLE_SCHEMA, TABLE = TG_TABLE_NAME,
+        HINT = 'For a migration or a repair, run SET LOCAL holdfast.allow_unguarded = on. Never make up a token.';
+  END IF;
+  IF stated::bigint < OLD.fencing_token THEN
+    RAISE EXCEPTION 'token % is stale for a row of %: % was seen', stated, TG_TABLE_NAME, OLD.fencing_token
+      USING ERRCODE = 'LK412', DETAIL = json_build_object('token', stated::bigint, 'highest', OLD.fencing_token)::text;
+  END IF;
+  RETURN OLD;
+END
+$guard$;
+
+-- Adds the column fencing_token to a table, and triggers that reject a write with a missing or lower token.
 -- Existing rows have NULL there until their next update. Triggers fire in the order of their names, so these see the
 -- changes of the others. They are BEFORE triggers, because an AFTER UPDATE trigger does not fire for a row that changes
--- its partition. A repeated call locks no table. Repeat the call after adding an inheritance child.
+-- its partition. A repeated call locks no table. Repeat the call after adding a partition or an inheritance child.
 CREATE OR REPLACE FUNCTION holdfast_guard_table(guarded regclass) RETURNS void
 LANGUAGE plpgsql AS $guard$
 DECLARE
@@ -302,16 +343,23 @@ BEGIN
     END IF;
     FOR wanted IN
       SELECT * FROM (VALUES
-        ('zz_holdfast_guard', 'INSERT OR UPDATE', 'true', 'holdfast_refuse_stale_row()'),
-        ('zz_holdfast_guard_mark', 'UPDATE OF fencing_token', is_unchanged, 'holdfast_require_row_token(mark)'),
-        ('zz_holdfast_guard_require', 'UPDATE', is_unchanged, 'holdfast_require_row_token(require)')
-      ) AS triggers (name, events, condition, action)
+        ('zz_holdfast_guard', 'INSERT OR UPDATE', 'ROW', 'true', 'holdfast_refuse_stale_row()'),
+        ('zz_holdfast_guard_mark', 'UPDATE OF fencing_token', 'ROW', is_unchanged, 'holdfast_require_row_token(mark)'),
+        ('zz_holdfast_guard_require', 'UPDATE', 'ROW', is_unchanged, 'holdfast_require_row_token(require)'),
+        ('zz_holdfast_guard_update', 'UPDATE', 'ROW', 'true', 'holdfast_check_removal()'),
+        ('zz_holdfast_guard_delete', 'DELETE', 'ROW', 'true', 'holdfast_check_removal()'),
+        ('zz_holdfast_guard_truncate', 'TRUNCATE', 'STATEMENT', 'true', 'holdfast_check_removal()')
+      ) AS triggers (name, events, level, condition, action)
     LOOP
       CONTINUE WHEN EXISTS (SELECT FROM pg_trigger WHERE tgrelid = member AND tgname = wanted.name);
       -- holdfast_guard always sets the column, and an upgrade must not wait for guarded transactions.
       CONTINUE WHEN member = 'holdfast_tokens'::regclass AND wanted.name <> 'zz_holdfast_guard';
-      EXECUTE format('CREATE TRIGGER %I BEFORE %s ON %s FOR EACH ROW WHEN (%s) EXECUTE FUNCTION %s',
-        wanted.name, wanted.events, member, wanted.condition, wanted.action);
+      -- Only the rows of partitions can move.
+      CONTINUE WHEN wanted.name = 'zz_holdfast_guard_update' AND pg_partition_root(member) IS NULL;
+      -- PostgreSQL 15 and earlier allow no TRUNCATE trigger on a foreign table.
+      CONTINUE WHEN wanted.events = 'TRUNCATE' AND (SELECT relkind FROM pg_class WHERE oid = member) = 'f';
+      EXECUTE format('CREATE TRIGGER %I BEFORE %s ON %s FOR EACH %s WHEN (%s) EXECUTE FUNCTION %s',
+        wanted.name, wanted.events, member, wanted.level, wanted.condition, wanted.action);
     END LOOP;
   END LOOP;
 END
@@ -350,6 +398,7 @@ BEGIN
     'holdfast_require_guard(regclass, text)',
     'holdfast_unrequire_guard(regclass)',
     'holdfast_require_row_token()',
+    'holdfast_check_removal()',
     'holdfast_exclude_tokens_from_migrations(holdfast_tokens)'
   ] LOOP
     EXECUTE format('ALTER FUNCTION %s OWNER TO %s', added, guard_owner);
@@ -363,7 +412,7 @@ $guard$;
 -- Even a direct UPDATE cannot lower a recorded token.
 SELECT holdfast_guard_table('holdfast_tokens');
 
--- A table that an earlier release has guarded lacks the triggers that require a token in each UPDATE.
+-- A table that an earlier release has guarded lacks the triggers that require a token in each UPDATE and DELETE.
 DO $guard$
 DECLARE
   guarded regclass;
@@ -376,7 +425,7 @@ BEGIN
     PERFORM holdfast_guard_table(guarded);
   END LOOP;
 EXCEPTION WHEN insufficient_privilege THEN
-  RAISE EXCEPTION 'cannot make % reject an UPDATE without a token (%): install the guard once as a role that also owns '
+  RAISE EXCEPTION 'cannot make % reject a write without a token (%): install the guard once as a role that also owns '
       'that table, or as a superuser', guarded, SQLERRM
     USING ERRCODE = 'insufficient_privilege';
 END

@@ -73,3 +73,89 @@ t.test('holdfast_guard_table is idempotent, and accepts any table name', async (
   await client.query(`SELECT holdfast_guard_table('"Odd one"."My table"')`)
   await t.rejects(client.query('INSERT INTO "Odd one"."My table" VALUES (1)'), { code: 'LK400' })
 })
+
+/** Runs statements in one transaction that states a token. */
+const withToken = (token: number | string, statements: string) =>
+  client.query(`SET LOCAL holdfast.fencing_token = '${token}'; ${statements}`)
+const idsIn = async (table: string) => (await client.query(`SELECT id FROM ${table} ORDER BY id`)).rows.map(({ id }) => id)
+
+t.test('a DELETE must state a token that is at least as high as that of its rows', async (t) => {
+  await client.query(`
+    CREATE TABLE orders (id int PRIMARY KEY);
+    INSERT INTO orders VALUES (1);
+    SELECT holdfast_guard_table('orders');
+    INSERT INTO orders VALUES (2, 8), (3, 8), (4, 9);`)
+  await t.rejects(client.query('DELETE FROM orders WHERE id = 1'), { code: 'LK400', message: /SET LOCAL holdfast.fencing_token/ })
+  for (const token of ['', '0', '-1', 'null', '9007199254740992', '99999999999999999999'])
+    await t.rejects(withToken(token, 'DELETE FROM orders WHERE id = 1'), { code: 'LK400' }, token)
+  const replace = 'DELETE FROM orders WHERE id = 2; INSERT INTO orders VALUES (2, 7)'
+  const error: unknown = await withToken(7, replace).catch((caught: unknown) => caught)
+  t.match(guardErrorOf(error, { resource: 'order 2', token: 7 }), { code: 'token_stale', details: { highest: 8 } })
+  await t.rejects(withToken(8, 'DELETE FROM orders'), { code: 'LK412' })
+  t.same(await idsIn('orders'), [1, 2, 3, 4])
+  await withToken(8, 'DELETE FROM orders WHERE id < 3')
+  await t.rejects(client.query('DELETE FROM orders WHERE id = 3'), { code: 'LK400' }, 'the token ends with its transaction')
+  await client.query('SET LOCAL holdfast.allow_unguarded = on; DELETE FROM orders WHERE id = 3')
+  t.same(await idsIn('orders'), [4])
+})
+
+t.test('a DELETE that waited for a write with a higher token is rejected', async (t) => {
+  const late = await server.connect()
+  await client.query('BEGIN; UPDATE orders SET fencing_token = 10')
+  const waiting = late.query('SET LOCAL holdfast.fencing_token = 9; DELETE FROM orders')
+  waiting.catch(() => {})
+  await untilOneWaits(await server.connect())
+  await client.query('COMMIT')
+  await t.rejects(waiting, { code: 'LK412' })
+})
+
+t.test('a cascade needs the token too, and only a migration can truncate', async (t) => {
+  await client.query(`
+    CREATE TABLE carts (id int PRIMARY KEY);
+    CREATE TABLE items (id int, cart int REFERENCES carts ON DELETE CASCADE);
+    SELECT holdfast_guard_table('items');
+    INSERT INTO carts VALUES (1), (2);
+    INSERT INTO items VALUES (1, 1, 8), (2, 2, 8);`)
+  await t.rejects(client.query('DELETE FROM carts'), { code: 'LK400' })
+  await t.rejects(withToken(7, 'DELETE FROM carts'), { code: 'LK412' })
+  await withToken(8, 'DELETE FROM carts WHERE id = 1')
+  for (const statement of ['TRUNCATE items', 'TRUNCATE carts CASCADE', 'TRUNCATE parts', 'TRUNCATE parts_1'])
+    await t.rejects(withToken(99, statement), { code: 'LK400', message: /TRUNCATE/ }, statement)
+  t.same(await idsIn('items'), [2])
+  await client.query('SET LOCAL holdfast.allow_unguarded = on; TRUNCATE carts CASCADE')
+  t.same(await idsIn('items'), [])
+})
+
+t.test('rows move between partitions without a stated token, and that permits no DELETE', async (t) => {
+  await client.query(`
+    CREATE TABLE parts_3 PARTITION OF parts FOR VALUES IN (3);
+    INSERT INTO parts VALUES (2, 1, 34), (3, 2, 40);
+    UPDATE parts SET part = 3, fencing_token = 34 WHERE id < 3;
+    UPDATE parts SET part = 1, fencing_token = 35 WHERE id < 3;`)
+  t.same(await idsIn('parts_1'), [1, 2])
+  for (const update of ['part = 2', 'part = 1'])
+    for (const id of [1, 3]) {
+      const statements = `UPDATE parts SET ${update}, fencing_token = 35 WHERE id = 1; DELETE FROM parts WHERE id = ${id}`
+      await t.rejects(client.query(statements), { code: 'LK400' })
+    }
+})
+
+t.test('a row moves after it has waited for another write, and beside a trigger that updates other rows', async (t) => {
+  await client.query(`
+    CREATE FUNCTION touch_it() RETURNS trigger LANGUAGE plpgsql AS
+      'BEGIN UPDATE parts SET fencing_token = 41 WHERE id = 3; RETURN OLD; END';
+    CREATE TRIGGER touching BEFORE DELETE ON parts FOR EACH ROW EXECUTE FUNCTION touch_it();`)
+  const late = await server.connect()
+  await client.query('BEGIN; UPDATE parts SET fencing_token = 36 WHERE id = 1')
+  const waiting = late.query('UPDATE parts SET part = 3, fencing_token = 37 WHERE id = 1')
+  await untilOneWaits(await server.connect())
+  await client.query('COMMIT')
+  await waiting
+  t.same(await idsIn('parts_3'), [1])
+})
+
+t.test('the rows of holdfast_tokens can be deleted without a token', async (t) => {
+  await client.query("SELECT holdfast_guard('removed', 5)")
+  t.equal((await client.query('DELETE FROM holdfast_tokens')).rowCount, 1)
+  await t.resolves(client.query('TRUNCATE holdfast_tokens'))
+})
