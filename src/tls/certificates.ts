@@ -4,6 +4,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import type { SecureContextOptions } from 'node:tls'
+import { withoutEmptyLines } from '../base/pem-text.ts'
 import type { CredentialFiles } from './flags.ts'
 import { trialHandshake } from './trial-handshake.ts'
 import type { HandshakeFailure } from './trial-handshake.ts'
@@ -103,7 +104,7 @@ export function checkMemberName(certificate: X509Certificate, member: string): s
 const certificateBlock = /-----BEGIN (?:TRUSTED )?CERTIFICATE-----[^-]*-----END [A-Z ]+-----|CERTIFICATE-----/g
 
 function certificatesIn(text: string, file: string): PemCertificate[] {
-  const blocks = text.match(certificateBlock) ?? []
+  const blocks = withoutEmptyLines(text).match(certificateBlock) ?? []
   if (blocks.length === 0) throw new CredentialsError(`there is no certificate in ${file}`)
   try {
     return blocks.map((block) => ({ x509: new X509Certificate(block), pem: `${block}\n`, file }))
@@ -116,7 +117,7 @@ function keyIn(text: string, file: string): KeyObject {
   if (/BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(text))
     throw new CredentialsError(`the key in ${file} has a passphrase; remove it with \`openssl pkey\``)
   try {
-    return createPrivateKey(text)
+    return createPrivateKey(withoutEmptyLines(text))
   } catch {
     throw new CredentialsError(
       `there is no private key in ${file}: it must be complete PEM with BEGIN and END on lines of their own, without indentation`,

@@ -9,7 +9,8 @@
 import { readFile } from 'node:fs/promises'
 import { checkServerIdentity } from 'node:tls'
 import { ConfigSource } from '../base/config-source.ts'
-import { decodeUtf8, notUtf8 } from '../base/utf8.ts'
+import { whyNotPemText } from '../base/pem-text.ts'
+import { decodeUtf8 } from '../base/utf8.ts'
 import { CredentialsError, readCredentials } from './certificates.ts'
 import type { Credentials, CredentialTexts } from './certificates.ts'
 import type { CredentialFiles } from './flags.ts'
@@ -181,7 +182,7 @@ async function read(file: string): Promise<string> {
     throw unreadable(file, error)
   })
   const text = decodeUtf8(bytes)
-  if (text === null) throw new CredentialsError(`${file} ${notUtf8}`)
+  if (text === null) throw new CredentialsError(`${file} ${whyNotPemText(bytes)}`)
   return text
 }
 

@@ -68,10 +68,16 @@ const n1 = (...chain: string[]): CertificateWithKey => ({ certificate: pem(...ch
 
 t.test('files as people and other tools assemble them work, until the end of their best path', async (t) => {
   const combined = pem('n1') + text('n1.key')
+  const spaced = (lines: string) => lines.replaceAll('\n', '\r\n\r\n')
   const cases: Record<string, [CertificateWithKey, string | null, number]> = {
     'no newline between two CAs': [n1('n1'), pem('other').trim() + pem('root'), 365],
     'no newline in the chain': [{ ...n1(), certificate: pem('n1-mid').trim() + pem('mid') }, pem('root'), 200],
     'files from Windows': [n1('n1'), `\uFEFF${pem('other')}\uFEFF${pem('root')}`.replaceAll('\n', '\r\n'), 365],
+    'an empty line after each line': [
+      { certificate: spaced(pem('n1')), key: spaced(text('n1.key')) },
+      spaced(pem('root')),
+      365,
+    ],
     'certificate and key in one file': [{ certificate: combined, key: combined }, pem('root'), 365],
     'a chain in reverse order': [n1('root', 'mid', 'n1-mid'), pem('root'), 200],
     'the intermediate in the bundle': [n1('n1-mid'), pem('root', 'mid'), 200],

@@ -147,8 +147,10 @@ t.test('a file can start with a byte order mark, and is rejected by its name unl
   const marked = { certificate: `\ufeff${own.certificate}`, key: `\ufeff${own.key}` }
   const files = writeCredentials(t, 'n1', marked, `\ufeff${ours.certificate}`)
   await t.resolves(openCredentials(files, 'n1'))
-  for (const content of [Buffer.from(marked.certificate, 'utf16le'), new X509Certificate(own.certificate).raw]) {
-    writeFileSync(files.certificate, content)
-    await t.rejects(openCredentials(files, 'n1'), { message: `${files.certificate} is not valid UTF-8` })
-  }
+  writeFileSync(files.certificate, Buffer.from(marked.certificate, 'utf16le'))
+  await t.rejects(openCredentials(files, 'n1'), { message: `${files.certificate} is not valid UTF-8` })
+  writeFileSync(files.certificate, new X509Certificate(own.certificate).raw)
+  await t.rejects(openCredentials(files, 'n1'), {
+    message: /n1\S* is in a binary format such as DER.*openssl x509 -inform der/,
+  })
 })
