@@ -7,8 +7,16 @@ import { TLSSocket } from 'node:tls'
 import type { FastifyInstance } from 'fastify'
 import { sendProblem } from './response.ts'
 
-/** Public DNS has no names without a dot, and none under `localhost`. Containers reach their host by the last name. */
-const localName = /^[^.]*$|(?:^|\.)localhost\.?$|^host\.docker\.internal\.?$/
+/** Public DNS has no names without a dot, and none under `localhost`. */
+const localName = /^[^.]*$|(?:^|\.)localhost\.?$/
+/** It also lacks these names, by which a machine knows itself, and containers and virtual machines reach their host. */
+const hostAliases = [
+  'localhost.localdomain',
+  'host.docker.internal',
+  'host.containers.internal',
+  'host.testcontainers.internal',
+  'host.lima.internal',
+]
 
 export class Hosts {
   readonly #configured: ReadonlySet<string>
@@ -17,7 +25,7 @@ export class Hosts {
 
   /** `configured`: the host names in this node's configuration. */
   constructor(configured: readonly string[]) {
-    this.#configured = new Set(configured.map((name) => withoutFinalDot(name.toLowerCase())))
+    this.#configured = new Set([...hostAliases, ...configured].map((name) => withoutFinalDot(name.toLowerCase())))
   }
 
   isForeign({ headers: { host = '' }, socket }: IncomingMessage): boolean {

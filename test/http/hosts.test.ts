@@ -27,7 +27,9 @@ t.test('a multiplexed connection is not opened under a foreign name', async (t) 
 t.test('a name that only resembles a local or configured one is foreign', async (t) => {
   const addresses = ['127.0.0.1.page.example', '[page.example]', 'page.example.', 'example.']
   const names = ['localhost.page.example', 'page.notlocalhost', 'a.host.docker.internal', 'a.locks.example']
-  for (const host of [...addresses, ...names]) t.equal((await request('GET /healthz', host)).status, 403, host)
+  const others = ['page.internal', 'host.page.internal', 'host.lima.internal.example', 'page.localdomain']
+  for (const host of [...addresses, ...names, ...others])
+    t.equal((await request('GET /healthz', host)).status, 403, host)
 })
 
 t.test('a foreign name is rejected each time, also after a known one was served', async (t) => {
@@ -40,8 +42,9 @@ t.test('a foreign name is rejected each time, also after a known one was served'
 t.test('IP addresses, local names and configured names are served', async (t) => {
   const addresses = ['127.0.0.1:7100', '192.0.2.1', '[::1]:7100', '[::ffff:127.0.0.1]']
   const local = ['localhost:7100', 'localhost.', 'n1:7100', 'app.LOCALHOST', 'host.docker.internal:7101', '']
+  const hosts = ['containers', 'testcontainers', 'lima'].map((tool) => `host.${tool}.internal:7101`)
   const configured = ['locks.example', 'Locks.Example.:8443', 'desk.lan:7100']
-  for (const host of [...addresses, ...local, ...configured])
+  for (const host of [...addresses, ...local, ...hosts, 'localhost.localdomain.', ...configured])
     t.equal((await request('GET /healthz', host)).status, 200, host)
   t.equal((await send('GET /healthz HTTP/1.0\r\n\r\n')).status, 200, 'without Host')
 })
