@@ -25,6 +25,8 @@ export interface VerifiedBackup {
   readonly index: number
   /** All tokens issued before the backup are lower than this. */
   readonly nextToken: number
+  /** How long a restored cluster withholds locks by default. */
+  readonly quarantineMs: number
 }
 
 /** What the operator needs to know about a restore. */
@@ -131,6 +133,6 @@ export async function verifyBackup(path: string): Promise<VerifiedBackup> {
     }
   }
   const policy: RestorePolicy = { keepsRuns: true, quarantine: 'auto' }
-  const { from, firstToken } = await restore({ path, sha256, parts: parts(), limits: defaultLimits, policy })
-  return { sha256, clusterId: from, index, nextToken: firstToken - restoreJump }
+  const { from, firstToken, leases } = await restore({ path, sha256, parts: parts(), limits: defaultLimits, policy })
+  return { sha256, clusterId: from, index, nextToken: firstToken - restoreJump, quarantineMs: leases.quarantineMs }
 }

@@ -45,6 +45,7 @@ t.test('backup saves a file that verify-backup accepts, until a bit of it change
   const { file, sha256 } = JSON.parse((await holdfast(t, ['backup', temporaryDirectory(t), '--json'], here)).out)
   t.equal(statSync(file).mode & 0o777, 0o600)
   t.match(JSON.parse((await holdfast(t, ['verify-backup', file, '--json'])).out), { sha256, nextToken: token + 1 })
+  t.match((await holdfast(t, ['verify-backup', file])).out, /^a restored cluster withholds locks for 10m/m)
   writeFileSync(
     file,
     readFileSync(file).map((byte, place) => (place === 100 ? byte ^ 1 : byte)),

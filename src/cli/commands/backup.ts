@@ -16,6 +16,7 @@ import { rejectFlags, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { requireOneCluster } from '../common/nodes.ts'
 import { codeOf, failWithoutServer, ifInstalled, rethrowAsFileFailure } from '../common/offline.ts'
+import { durationText } from '../output/durations.ts'
 import { Output } from '../output/output.ts'
 import { bytesText, printable } from '../output/table.ts'
 
@@ -147,6 +148,7 @@ async function verify(file: string, output: Output): Promise<void> {
   const found = await server.verifyBackup(file)
   output.result({ file, ...found }, () => [
     `${printable(file)} can be restored: cluster ${found.clusterId} up to entry ${found.index}, tokens below ${found.nextToken}`,
+    `a restored cluster withholds locks for ${durationText(found.quarantineMs)}, unless --restore-quarantine-ms sets another time`,
   ])
 }
 
