@@ -9,7 +9,7 @@ import type * as issue from '../../tls/generate-certificates.ts'
 import { Failure } from '../common/failures.ts'
 import { count, withExamples } from '../common/flags.ts'
 import { Output } from '../output/output.ts'
-import { readText, replaceFile } from '../common/files.ts'
+import { readPem, replaceFile } from '../common/files.ts'
 
 const dayMs = 86_400_000
 /** Certificates are backdated by this much, so that a machine with a slow clock accepts them. */
@@ -78,8 +78,8 @@ async function issueCertificate(
 
 function readCa(flags: TlsFlags): issue.CertificateWithKey & { readonly validUntil: Date } {
   const files = filesOf(flags, 'ca')
-  const certificate = readText(files.certificate)
-  const key = readText(files.key)
+  const certificate = readPem(files.certificate)
+  const key = readPem(files.key)
   if (certificate === null || key === null)
     throw new Failure(
       'usage',
@@ -115,7 +115,7 @@ function dateOf(time: Date): string {
 
 /** Returns the subject alternative names of the certificate being renewed, or null if there is no certificate. */
 function namesIn(file: string): readonly string[] | null {
-  const names = parseCertificate(readText(file) ?? '')?.subjectAltName?.matchAll(/(?:DNS|IP Address):([^,]+)/g)
+  const names = parseCertificate(readPem(file) ?? '')?.subjectAltName?.matchAll(/(?:DNS|IP Address):([^,]+)/g)
   return names === undefined ? null : [...names].map(([, name = '']) => name)
 }
 

@@ -2,6 +2,7 @@
 // also finds the file behind a symbolic link, for every command that writes by renaming.
 import * as fs from 'node:fs'
 import { dirname, isAbsolute } from 'node:path'
+import { whyNotPemText, withoutEmptyLines } from '../../base/pem-text.ts'
 import { decodeUtf8, notUtf8 } from '../../base/utf8.ts'
 import { Failure } from './failures.ts'
 
@@ -12,6 +13,15 @@ export function readText(file: string): string | null {
   const text = decodeUtf8(bytes)
   if (text === null) throw new Failure('usage', `${file} ${notUtf8}`)
   return text
+}
+
+/** Returns null if the file does not exist. */
+export function readPem(file: string): string | null {
+  const bytes = readBytes(file)
+  if (bytes === null) return null
+  const text = decodeUtf8(bytes)
+  if (text === null) throw new Failure('usage', `${file} ${whyNotPemText(bytes)}`)
+  return withoutEmptyLines(text)
 }
 
 /** Returns null if the file does not exist. */
