@@ -206,6 +206,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'a pause without a duration has lasted for more than a day: run holdfast pause to list the pauses'
+      # The delay covers the quarantine that the default TTL causes.
+      - alert: HoldfastInQuarantine
+        expr: max by (job, namespace) (holdfast_quarantine_remaining_seconds) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'a restored cluster still withholds locks: run holdfast quarantine to see for how long'
       - alert: HoldfastRunHistoryFull
         expr: max by (job, namespace) (increase(holdfast_runs_evicted_prematurely_total[1h])) > 0
         labels: { severity: warning }

@@ -194,6 +194,20 @@ tests:
             exp_annotations:
               summary: 'a pause without a duration has lasted for more than a day: run holdfast pause to list the pauses'
       - { eval_time: 14m, alertname: HoldfastPauseForgotten, exp_alerts: [] }
+  - name: a restored cluster is in quarantine for two minutes, and after a second restore for a day
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_quarantine_remaining_seconds{job="holdfast", instance="n1"}', values: '120 60 0x7 86400-60x7 0' }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: HoldfastInQuarantine, exp_alerts: [] }
+      - { eval_time: 6m, alertname: HoldfastInQuarantine, exp_alerts: [] }
+      - eval_time: 16m
+        alertname: HoldfastInQuarantine
+        exp_alerts:
+          - exp_labels: { severity: warning, job: holdfast }
+            exp_annotations:
+              summary: 'a restored cluster still withholds locks: run holdfast quarantine to see for how long'
+      - { eval_time: 18m, alertname: HoldfastInQuarantine, exp_alerts: [] }
   - name: every write takes half a second
     interval: 15s
     input_series:

@@ -1,7 +1,7 @@
 // A three-node cluster that is secured with the commands of docs/operations/production.md, and watched by Prometheus.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Test } from 'tap'
@@ -102,6 +102,16 @@ export class Deployment {
     await node.stop()
     this.#startNode(node, flags)
     await until(`${node.id} serves again`, () => this.call(node, '/v1/cluster'), 250)
+  }
+
+  /** Replaces the cluster with one that is restored from its backup. */
+  async restore(flags: Readonly<Record<string, string>>): Promise<void> {
+    await this.run('holdfast backup cluster.backup')
+    await Promise.all(this.nodes.map((node) => node.kill()))
+    for (const node of this.nodes) {
+      rmSync(node.directory, { recursive: true })
+      this.#startNode(node, { restore: this.file('cluster.backup'), ...flags })
+    }
   }
 
   setFaults({ id }: ClusterNode, faults: HostFaults): void {

@@ -81,3 +81,9 @@ t.test('a node that is down falls behind, and too many runs fill the history', a
     })
   })
 })
+
+t.test('a restored cluster that withholds its locks raises an alert', (t) =>
+  expectAlerts(t, prometheus, { HoldfastInQuarantine: {} }, () =>
+    deployment.restore({ 'restore-quarantine-ms': '86400000' }),
+  ),
+)
