@@ -6,6 +6,7 @@ import { LockClient } from '../../src/client/index.ts'
 import { installPostgresGuard } from '../../src/guard/index.ts'
 import { startPostgres } from '../guards-real/postgres-server.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { printed } from './program.ts'
 
 /** A deferred trigger runs during the commit, so it pauses every framework at the same step. */
@@ -29,12 +30,14 @@ export class Bank {
   readonly endpoint: string
   readonly databaseUrl: string
   readonly database: pg.Client
+  readonly #node: ClusterNode
   #lastId = 0
 
-  private constructor(urls: { endpoint: string; databaseUrl: string }, database: pg.Client) {
-    this.client = new LockClient({ endpoints: [urls.endpoint], ttlMs: 600_000 })
-    this.endpoint = urls.endpoint
-    this.databaseUrl = urls.databaseUrl
+  private constructor(node: ClusterNode, databaseUrl: string, database: pg.Client) {
+    this.#node = node
+    this.client = new LockClient({ endpoints: [node.url], ttlMs: 600_000 })
+    this.endpoint = node.url
+    this.databaseUrl = databaseUrl
     this.database = database
   }
 
@@ -45,7 +48,7 @@ export class Bank {
     await database.query(printed('The example', 'sql'))
     await database.query(audit)
     const cluster = await ProcessCluster.start(t, 1)
-    const bank = new Bank({ endpoint: cluster.node('n1').url, databaseUrl: postgres.url }, database)
+    const bank = new Bank(cluster.node('n1'), postgres.url, database)
     t.teardown(() => bank.client.close())
     return bank
   }
@@ -61,6 +64,16 @@ export class Bank {
     const query =
       'SELECT balance, (SELECT count(*)::int FROM writes WHERE account = id) AS writes FROM accounts WHERE id = $1'
     return (await this.database.query(query, [id])).rows[0]
+  }
+
+  async duringOutage<Result>(action: () => Promise<Result>): Promise<Result> {
+    await this.#node.kill()
+    try {
+      return await action()
+    } finally {
+      this.#node.start()
+      await this.#node.ready()
+    }
   }
 
   async pauseCommits({ id }: Account): Promise<void> {

@@ -44,7 +44,9 @@ function unused(`
   return [['function deposit(', replacement]]
 }
 
-await t.test('the printed program', { timeout }, async (t) => checkHandler(t, bank, await start(t)))
+await t.test('the printed program', { timeout }, async (t) =>
+  checkHandler(t, bank, await start(t), { outageStatus: 500 }),
+)
 
 await t.test('a release before the commit loses updates', { timeout }, async (t) => {
   const outcome = await depositConcurrently(bank, await start(t, releaseBeforeCommit('')))

@@ -164,7 +164,14 @@ async function checkShutdown(t: Test, bank: Bank, program: Program): Promise<voi
 }
 
 /** Runs every scenario. The last one stops the program. */
-export async function checkHandler(t: Test, bank: Bank, program: Program): Promise<void> {
+async function checkOutage(t: Test, bank: Bank, program: Program, status: number): Promise<void> {
+  const account = await bank.openAccount()
+  t.match(await bank.duringOutage(() => program.post(depositPath(account))), { status })
+  t.same(await bank.totals(account), { balance: 0, writes: 0 })
+  t.match(await program.postUntilServed(depositPath(account)), { status: 200, body: { balance: 1 } })
+}
+
+export async function checkHandler(t: Test, bank: Bank, program: Program, { outageStatus = 503 } = {}): Promise<void> {
   await t.test('sixty concurrent deposits add up, and the lock covers the commit', { timeout }, async (t) => {
     t.same(await depositConcurrently(bank, program), correctOutcome)
   })
@@ -175,6 +182,7 @@ export async function checkHandler(t: Test, bank: Bank, program: Program): Promi
     'an invalid request changes nothing': checkInvalidRequests,
     'the guard rejects a holder that stalled before it': checkStallBeforeGuard,
     'the successor of a holder that stalled in its commit loses no update': checkStallInCommit,
+    'a request during an outage fails, and changes nothing': (t: Test) => checkOutage(t, bank, program, outageStatus),
     'SIGTERM lets a request finish and release its lock': checkShutdown,
   }
   for (const [title, check] of Object.entries(checks)) await t.test(title, { timeout }, (t) => check(t, bank, program))
