@@ -127,15 +127,18 @@ async function followAdministration(t: Test, guard: string): Promise<void> {
     t.same((await admin.query(read, [34, 1])).rows, [{ id: 1, balance: 100, is_deleted: false, fencing_token: '34' }])
     await t.rejects(admin.query(read, [33, 1]), stale)
 
+    await admin.query('INSERT INTO accounts VALUES (2, 0, false, 34), (3, 0, false, 34)')
+    await t.resolves(admin.query(`${reference.next('SET LOCAL')}; DELETE FROM accounts WHERE id = 2`))
+    const stateToken = reference.next('set_config')
+    await admin.query('BEGIN')
+    await admin.query(stateToken, [33])
+    await t.rejects(admin.query('DELETE FROM accounts WHERE id = 3'), stale)
+    await admin.query('ROLLBACK')
+
     const markDeleted = reference.next('is_deleted')
     await t.rejects(admin.query(markDeleted, [33, 1]), stale)
     await admin.query(markDeleted, [34, 1])
     await t.rejects(admin.query('INSERT INTO accounts VALUES (1, 0, false, 33)'), { code: '23505' })
-
-    const purge = reference.next('DELETE FROM')
-    await admin.query('INSERT INTO accounts VALUES (2, 0, false, 34)')
-    t.equal((await admin.query(purge, [33, 2])).rowCount, 0)
-    t.equal((await admin.query(purge, [34, 2])).rowCount, 1)
   })
 
   await t.test(
