@@ -32,7 +32,12 @@ t.test('dev runs one node and prints a command that takes the first lock', async
 })
 
 t.test('dev says that it is ready although Node.js is told to use a proxy', async (t) => {
-  const env = { NODE_USE_ENV_PROXY: '1', HTTP_PROXY: `http://127.0.0.1:${await freePort()}`, NO_PROXY: '', no_proxy: '' }
+  const env = {
+    NODE_USE_ENV_PROXY: '1',
+    HTTP_PROXY: `http://127.0.0.1:${await freePort()}`,
+    NO_PROXY: '',
+    no_proxy: '',
+  }
   const node = start(t, ['dev', '--port', String(await freePort()), '--data', temporaryDirectory(t)], env)
   await t.resolves(node.waitForOutput('Control-C'))
 })

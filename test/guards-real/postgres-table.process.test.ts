@@ -77,7 +77,8 @@ t.test('holdfast_guard_table is idempotent, and accepts any table name', async (
 /** Runs statements in one transaction that states a token. */
 const withToken = (token: number | string, statements: string) =>
   client.query(`SET LOCAL holdfast.fencing_token = '${token}'; ${statements}`)
-const idsIn = async (table: string) => (await client.query(`SELECT id FROM ${table} ORDER BY id`)).rows.map(({ id }) => id)
+const idsIn = async (table: string) =>
+  (await client.query(`SELECT id FROM ${table} ORDER BY id`)).rows.map(({ id }) => id)
 
 t.test('a DELETE must state a token that is at least as high as that of its rows', async (t) => {
   await client.query(`
@@ -85,7 +86,10 @@ t.test('a DELETE must state a token that is at least as high as that of its rows
     INSERT INTO orders VALUES (1);
     SELECT holdfast_guard_table('orders');
     INSERT INTO orders VALUES (2, 8), (3, 8), (4, 9);`)
-  await t.rejects(client.query('DELETE FROM orders WHERE id = 1'), { code: 'LK400', message: /SET LOCAL holdfast.fencing_token/ })
+  await t.rejects(client.query('DELETE FROM orders WHERE id = 1'), {
+    code: 'LK400',
+    message: /SET LOCAL holdfast.fencing_token/,
+  })
   for (const token of ['', '0', '-1', 'null', '9007199254740992', '99999999999999999999'])
     await t.rejects(withToken(token, 'DELETE FROM orders WHERE id = 1'), { code: 'LK400' }, token)
   const replace = 'DELETE FROM orders WHERE id = 2; INSERT INTO orders VALUES (2, 7)'
@@ -94,7 +98,11 @@ t.test('a DELETE must state a token that is at least as high as that of its rows
   await t.rejects(withToken(8, 'DELETE FROM orders'), { code: 'LK412' })
   t.same(await idsIn('orders'), [1, 2, 3, 4])
   await withToken(8, 'DELETE FROM orders WHERE id < 3')
-  await t.rejects(client.query('DELETE FROM orders WHERE id = 3'), { code: 'LK400' }, 'the token ends with its transaction')
+  await t.rejects(
+    client.query('DELETE FROM orders WHERE id = 3'),
+    { code: 'LK400' },
+    'the token ends with its transaction',
+  )
   await client.query('SET LOCAL holdfast.allow_unguarded = on; DELETE FROM orders WHERE id = 3')
   t.same(await idsIn('orders'), [4])
 })

@@ -5,9 +5,7 @@ import { once } from 'node:events'
 import { constants } from 'node:os'
 
 /** A process has either an exit code, or the number of the signal that ended it. */
-export type Exit =
-  | { readonly code: number; readonly signal: null }
-  | { readonly code: null; readonly signal: number }
+export type Exit = { readonly code: number; readonly signal: null } | { readonly code: null; readonly signal: number }
 
 export interface SpawnRequest {
   readonly name: string
