@@ -250,7 +250,7 @@ t.test('processes that a command leaves behind are ended before the lock is free
   const script = `
     sh -c 'echo $$ > ${group}; exec sleep 1000' &
     set -m; sh -c 'echo $$ > ${job}; exec sleep 1001' & set +m
-    setsid sh -c 'trap "" TERM HUP; (echo $BASHPID > ${daemon}; exec sleep 1002) >/dev/null 2>&1 &' &
+    setsid sh -c 'trap "" TERM HUP; (echo $BASHPID > ${daemon}; exec sleep 1002) >${daemon}.log 2>&1 &' &
     while [ ! -s ${group} ] || [ ! -s ${job} ] || [ ! -s ${daemon} ]; do sleep 0.02; done; exit 5`
   const asked = [
     'run',
@@ -280,7 +280,7 @@ t.test('a daemon that is still starting when its command ends is ended before th
   // Each process of this chain forks the next one and exits, so a single scan of /proc easily misses the chain.
   const script = `hop() { if (($1 > 0)); then hop $(($1 - 1)) & else exec sleep 1000; fi; }; hop 60`
   const mark = randomBytes(16).toString('hex')
-  const command = ['bash', '-c', `setsid bash -c '${script}' >/dev/null 2>&1 &`]
+  const command = ['bash', '-c', `setsid bash -c '${script}' >${folder}/chain.log 2>&1 &`]
   const { code, err } = await holdfast(t, ['run', '--linger', '0', 'chain', '--', ...command], { ...here, CHAIN: mark })
   const chain = new ProcessTree(mark)
   const left: number[] = []
