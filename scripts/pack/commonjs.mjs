@@ -15,7 +15,8 @@ export const asCommonJs = {
   platform: 'node',
   target: 'node26',
   define: { 'import.meta.url': 'fileUrl' },
-  banner: { js: `'use strict';const fileUrl = require('node:url').pathToFileURL(__filename).href;` },
+  // This runs before the CLI's version check, and Node.js 12 cannot require `node:url`.
+  banner: { js: `'use strict';const fileUrl = require('url').pathToFileURL(__filename).href;` },
 }
 
 export async function makeCommonJs() {
