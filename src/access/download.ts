@@ -27,7 +27,10 @@ function parseProxy(variable: string): URL {
   return proxy
 }
 
-/** The `fetch` of Node.js 20 cannot use a proxy. Loading undici takes about 100 ms, so only nodes with a proxy do it. */
+/**
+ * The built-in `fetch` can use a proxy only for the whole process. Loading undici takes about 100 ms, so only nodes with a
+ * proxy do it.
+ */
 async function downloadThrough(proxy: URL, url: string): Promise<string> {
   const undici = await import('undici')
   const dispatcher = new undici.EnvHttpProxyAgent({

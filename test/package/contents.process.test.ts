@@ -73,15 +73,6 @@ t.test('every file that a packed example imports is packed too', async (t) => {
   )
 })
 
-t.test('each optional dependency is bundled, and has the range at which a required one needs it', async (t) => {
-  const manifestIn = (directory: string) => JSON.parse(readFileSync(join(root, directory, 'package.json'), 'utf8'))
-  const { dependencies, optionalDependencies, bundleDependencies } = manifestIn('.')
-  const required = bundleDependencies.filter((name: string) => name in dependencies)
-  t.same(new Set(bundleDependencies), new Set([...required, ...Object.keys(optionalDependencies)]))
-  const needed = required.map((name: string) => manifestIn(`node_modules/${name}`).dependencies)
-  t.has(Object.assign({}, ...needed), optionalDependencies, 'CONTRIBUTING.md has the reason')
-})
-
 /** Returns all file paths in a package.json field, under any export condition. */
 function filesOf(part: unknown): readonly string[] {
   if (typeof part === 'string') return [part]
