@@ -52,8 +52,8 @@ and jobs until it has loaded its data, which needs a leader.`,
     table(['Metric', 'Type', 'Labels', 'Description'], rows),
     `A histogram has the series \`_bucket\`, \`_sum\` and \`_count\`. Metrics with the label \`port\` exist only on a node with TLS, and
 \`holdfast_redis_*\` only on one with \`--redis\`. A node also exports the standard \`process_*\` and \`nodejs_*\` metrics of
-prom-client, such as CPU time, heap size and event loop lag. The lag is sampled every 100 ms, so a shorter pause can be missed.
-As in prom-client, its baseline is 10 ms.`,
+the Prometheus client for Node.js, such as CPU time, heap size and event loop lag. The lag is sampled every 100 ms, so a shorter pause can be missed.
+As in that library, its baseline is 10 ms.`,
     `The label \`call\` has these values: ${calls.map(code).join(', ')}.`,
   )
 }
