@@ -9,43 +9,72 @@ import { RunningSchedule } from './jobs/schedule.ts'
 import type { ClientContext } from './locks/context.ts'
 import { graceOf, HolderWait } from './locks/holder-wait.ts'
 import type { Holders } from './locks/holder-wait.ts'
+import { awaitFromInside } from './locks/inside-close.ts'
 import { callingWork } from './locks/running-work.ts'
 import type { RunningWork } from './locks/running-work.ts'
 import { closed } from './shared/errors.ts'
-import type { CloseResult } from './shared/types.ts'
+import type { CloseResult, Unconfirmed } from './shared/types.ts'
+
+interface Progress {
+  readonly wait: HolderWait
+  /** Resolves when all holders have been told to stop. */
+  readonly signaled: Promise<Holders>
+}
 
 export class Closing {
   readonly #context: ClientContext
-  readonly #wait: HolderWait
-  readonly #signaled: Promise<Holders>
-  readonly #closed: Promise<CloseResult>
+  readonly #result = Promise.withResolvers<CloseResult>()
+  #progress: Progress | null = null
   #drains: readonly Drain[] = []
-  #begin: ((signaled: Promise<Holders>) => void) | null = null
 
-  /** `timeoutMs` is the limit of the first call, whose `join` begins to close the client. */
-  constructor(context: ClientContext, timeoutMs: number | undefined) {
+  constructor(context: ClientContext) {
     this.#context = context
-    this.#wait = new HolderWait(context.environment)
-    this.#signaled = new Promise((resolve) => (this.#begin = resolve))
-    this.#closed = this.#signaled.then((holders) => this.#finish(holders, timeoutMs))
   }
 
-  /** Waits on behalf of one call of `close`. Its `timeoutMs` limits steps 2 and 3, one after the other. */
+  /** Resolves when step 4 has ended. */
+  get closed(): Promise<CloseResult> {
+    return this.#result.promise
+  }
+
+  /**
+   * Waits on behalf of one call of `close`, and the first call begins to close the client. The call's `timeoutMs` limits
+   * steps 2 and 3, one after the other.
+   */
   async join(timeoutMs: number | undefined): Promise<CloseResult> {
     const callers = this.#callers()
-    // Abort listeners run synchronously, and may call `close` again.
-    const begin = this.#begin
-    this.#begin = null
-    begin?.(this.#signalHolders(timeoutMs))
-    if (timeoutMs !== undefined) for (const drain of this.#drainsOfOthers()) drain.limitByClose(timeoutMs)
-    const ended = this.#signaled.then(() => this.#wait.limit(this.#closed, { timeoutMs }, callers))
-    if (callers.length === 0) return ended
-    // Work cannot wait for itself, nor for other work, which may be waiting for it in turn.
-    if (this.#drains.length === 0) await this.#signaled
-    return { unconfirmed: [] }
+    const { wait, signaled } = this.#progress ?? this.#begin(timeoutMs)
+    const drains = this.#drainsOfOthers()
+    if (timeoutMs !== undefined) for (const drain of drains) drain.limitByClose(timeoutMs)
+    const closed = signaled.then(() => wait.limit(this.closed, { timeoutMs }, callers))
+    if (callers.length === 0) return closed
+    wait.silence()
+    return awaitFromInside(this.#context.environment, {
+      subject: 'the client',
+      callers,
+      closed,
+      timeoutMs,
+      drained: Promise.all(drains.map(({ ended }) => ended)),
+      listHeld: () => this.#listHeld(),
+    })
   }
 
-  /** The work of this client from which `close` is being called. */
+  #begin(timeoutMs: number | undefined): Progress {
+    const wait = new HolderWait(this.#context.environment)
+    const { promise: signaled, resolve } = Promise.withResolvers<Holders>()
+    this.#result.resolve(signaled.then((holders) => this.#finish(wait, holders, timeoutMs)))
+    // Record the progress first, because abort listeners run synchronously, and may call `close` again.
+    this.#progress = { wait, signaled }
+    resolve(this.#signalHolders(wait, timeoutMs))
+    return this.#progress
+  }
+
+  #listHeld(): readonly Unconfirmed[] {
+    const { ownLocks, resources } = this.#context
+    const locks = ownLocks.all().map(({ name }) => ({ what: 'lock', name }) as const)
+    return [...locks, ...resources.listUnfinished()]
+  }
+
+  /** The work of this client whose context the call of `close` has. */
   #callers(): readonly RunningWork[] {
     const callers = callingWork()
     return [...this.#context.runningWork].filter((work) => callers.includes(work))
@@ -56,13 +85,13 @@ export class Closing {
     return this.#drains.filter(({ work }) => !callers.includes(work))
   }
 
-  async #signalHolders(timeoutMs: number | undefined): Promise<Holders> {
+  async #signalHolders(wait: HolderWait, timeoutMs: number | undefined): Promise<Holders> {
     const { closing, scope, resources, ownLocks, runningWork, environment } = this.#context
     const isTeardown = environment.isTearingDown?.() === true
     closing.stop()
     if (!isTeardown) this.#drains = RunningSchedule.drainsOf(this.#context)
     for (const drain of this.#drainsOfOthers()) drain.announce(timeoutMs)
-    if (this.#drains.length > 0) await this.#wait.awaitDrains(this.#drains)
+    if (this.#drains.length > 0) await wait.awaitDrains(this.#drains)
     scope.end(() => closed('the client'))
     await scope.idle()
     const reason = closed('the client')
@@ -74,9 +103,9 @@ export class Closing {
     return { work, locks: ownLocks.all().filter((lock) => !underWork.has(lock) && lock.remainingMs() > 0) }
   }
 
-  async #finish(holders: Holders, timeoutMs: number | undefined): Promise<CloseResult> {
+  async #finish(wait: HolderWait, holders: Holders, timeoutMs: number | undefined): Promise<CloseResult> {
     const { resources, leases, environment, options } = this.#context
-    await this.#wait.awaitHolders(holders, graceOf(timeoutMs, options))
+    await wait.awaitHolders(holders, graceOf(timeoutMs, options))
     const unconfirmed = await resources.endAll({ timeoutMs: timeoutMs ?? options.timeoutMs })
     await leases.close()
     environment.close()

@@ -52,6 +52,11 @@ export class HolderWait {
     this.#notice = environment.setTimer(noticeAfterMs, () => this.#warnOfWait())
   }
 
+  /** Omits the warning about a long wait, for a call that emits its own. */
+  silence(): void {
+    this.#notice.cancel()
+  }
+
   async awaitDrains(drains: readonly { readonly work: RunningWork; readonly ended: Promise<void> }[]): Promise<void> {
     this.#awaited = drains.map(({ work }) => work)
     await Promise.all(drains.map(({ ended }) => ended))
@@ -77,8 +82,8 @@ export class HolderWait {
   }
 
   /**
-   * Applies the limit of one call until the close has ended. Call it after `awaitHolders`. If the call comes from work,
-   * its limit applies only to other work.
+   * Applies the limit of one call until the close has ended. Call it after `awaitHolders`. If the call has the context of
+   * work, its limit applies only to other work.
    */
   async limit<Result>(
     closed: Promise<Result>,
@@ -120,7 +125,7 @@ function leaveToExpire(locks: readonly LockLease[]): void {
   )
 }
 
-function listOf(locks: readonly LockLease[]): string {
+export function listOf(locks: readonly { readonly name: string }[]): string {
   const named = locks.slice(0, namedMax).map(({ name }) => `lock ${name}`)
   return named.join(', ') + (locks.length > namedMax ? ` and ${locks.length - namedMax} more` : '')
 }

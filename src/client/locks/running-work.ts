@@ -16,7 +16,10 @@ const enclosing = new AsyncLocalStorage<readonly RunningWork[]>()
 /** The running work of all clients in the process. */
 let runningCount = 0
 
-/** The running work that the current code belongs to, from the outermost to the innermost. */
+/**
+ * The running work whose context the current code has, from the outermost to the innermost. The work does not always
+ * await that code (inside-close.ts).
+ */
 export function callingWork(): readonly RunningWork[] {
   return enclosing.getStore()?.filter((work) => work.isRunning) ?? []
 }
@@ -24,8 +27,8 @@ export function callingWork(): readonly RunningWork[] {
 export class RunningWork {
   readonly locks: Locks
   readonly #registry: TransientSet<RunningWork>
+  readonly #returned = new Stopper()
   readonly #stopped = new Stopper()
-  #isRunning = true
   #isGivenUp = false
 
   /** The work is listed in `registry` until `finish` is called. */
@@ -37,7 +40,7 @@ export class RunningWork {
   }
 
   get isRunning(): boolean {
-    return this.#isRunning
+    return !this.#returned.aborted
   }
 
   /** Whether a close has stopped waiting for the work, so that its locks are left to expire. */
@@ -47,7 +50,7 @@ export class RunningWork {
 
   /** The locks that the client still holds for the work. */
   get heldLocks(): readonly LockLease[] {
-    return this.#isRunning && !this.#isGivenUp ? this.locks.filter((lock) => lock.remainingMs() > 0) : []
+    return this.isRunning && !this.#isGivenUp ? this.locks.filter((lock) => lock.remainingMs() > 0) : []
   }
 
   /** Calls a function as part of this work. So is everything that the function starts. */
@@ -57,8 +60,8 @@ export class RunningWork {
 
   /** Records that the work has returned. */
   finish(): void {
-    if (!this.#isRunning) return
-    this.#isRunning = false
+    if (!this.isRunning) return
+    this.#returned.stop()
     this.#registry.delete(this)
     this.#stopped.stop()
     // Before Node.js 24, an enabled storage slows down every promise of the process.
@@ -67,7 +70,7 @@ export class RunningWork {
 
   /** Stops renewing the locks without releasing them. Work that still runs at their deadline loses them as usual. */
   giveUp(method: WaitingMethod): void {
-    if (!this.#isRunning || this.#isGivenUp) return
+    if (!this.isRunning || this.#isGivenUp) return
     const [held] = this.heldLocks
     // Few programs read the result of `close`, and `await using` discards it.
     if (held !== undefined)
@@ -78,6 +81,10 @@ export class RunningWork {
     this.#isGivenUp = true
     for (const lock of this.locks) lock.letExpire()
     this.#stopped.stop()
+  }
+
+  whenReturned(): Promise<void> {
+    return whenAborted(this.#returned)
   }
 
   /** Resolves when the work has returned or was given up. */

@@ -140,7 +140,7 @@ export class RunningWorker implements PartitionWorker {
     const { signal } = this.#stopping
     // A closing client closes the session itself. It also reports a session whose close was not confirmed.
     if (scope.hasEnded) return
-    if (session.loss === null) return session.close().catch(() => {})
+    if (session.loss === null) return session.close<void>().catch(() => {})
     // Closing a lost session frees its partitions before they expire, so it must wait for their work. Work that hangs
     // lost its lock earlier.
     const waiting = new Stopper()

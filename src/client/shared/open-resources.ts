@@ -47,16 +47,23 @@ export class OpenResources {
   /** The resources whose end has failed, with the time of the failure. */
   readonly #unconfirmed = new Map<OpenResource, Instant>()
   readonly #closing = new Stopper()
+  readonly #closed = new Stopper()
   #pruneAt = unconfirmedMin
-  #isClosed = false
 
   constructor(environment: Time & { random(): number }) {
     this.#environment = environment
   }
 
-  /** Whether `endAll` has finished. The client then sends nothing more. */
-  get isClosed(): boolean {
-    return this.#isClosed
+  /** Aborts when `endAll` has finished. The client then sends nothing more. */
+  get closed(): StopSignal {
+    return this.#closed
+  }
+
+  /** Lists the open sessions, and everything whose end has begun but is not confirmed. */
+  listUnfinished(): readonly Unconfirmed[] {
+    this.#pruneExpired()
+    const sessions = [...this.#open].filter(({ what }) => what === 'session')
+    return [...sessions, ...this.#ending.keys(), ...this.#unconfirmed.keys()].map(({ what, name }) => ({ what, name }))
   }
 
   add(resource: OpenResource): void {
@@ -123,7 +130,7 @@ export class OpenResources {
     await Promise.all([...this.#open, ...this.#unconfirmed.keys()].map(end))
     while (this.#ending.size > 0) await Promise.all(this.#ending.values())
     timer.cancel()
-    this.#isClosed = true
+    this.#closed.stop()
     this.#pruneExpired()
     return [...this.#unconfirmed.keys()].map(({ what, name }) => ({ what, name }))
   }

@@ -261,12 +261,14 @@ export function checkOptions(called: CallName, options: unknown): void {
 }
 
 /** For a call that releases locks: rejects an invalid option once the call has succeeded without it. */
-export function checkOptionsAfter(
-  ending: Promise<void>,
+export async function checkOptionsAfter<Result>(
+  ending: Promise<Result>,
   called: keyof typeof endingCalls,
   options: unknown,
-): Promise<void> {
-  return ending.then(() => checkOptions(called, options))
+): Promise<Result> {
+  const result = await ending
+  checkOptions(called, options)
+  return result
 }
 
 function unknownOption(called: CallName, name: string): Error {

@@ -111,3 +111,19 @@ export function sleep(
     signal?.addEventListener('abort', onAbort, { once: true })
   })
 }
+
+/** Resolves to whether `promise` settles before `delayMs` has passed and the signal aborts. */
+export async function settlesWithin(
+  environment: Timers,
+  promise: Promise<unknown>,
+  { delayMs, signal }: { readonly delayMs: number; readonly signal: StopSignal | undefined },
+): Promise<boolean> {
+  if (signal?.aborted === true) return false
+  const waiting = new Stopper()
+  const leave = signal === undefined ? null : listenTo(signal, () => waiting.stop())
+  const limit = sleep(environment, { delayMs, signal: waiting }).catch(() => {})
+  const hasSettled = await Promise.race([Promise.allSettled([promise]).then(() => true), limit.then(() => false)])
+  waiting.stop()
+  leave?.()
+  return hasSettled
+}

@@ -391,12 +391,23 @@ export interface ClientSession extends Session {
 /** The session that `LockClient.session` returns. */
 export interface LockSession extends ClientSession {
   /**
-   * Like `LockClient.withLock`, but the session keeps the lock alive. The work's signal also aborts when the session is
-   * lost or closed.
+   * Cancels the session's queued requests, waits for its running work, and closes it, which releases all its locks. That
+   * also frees the locks of a lost session, in the background if an outage lasts.
    *
-   * Closing the session or its client waits for the work, unless the work itself makes that call. If the work outlasts
-   * a `timeoutMs` that is passed to `close`, the session is no longer renewed and expires within its TTL. The session's `close` then
-   * rejects with `closed`, and the client's `close` reports the session as unconfirmed.
+   * If the work outlasts `timeoutMs`, the session is no longer renewed and expires within its TTL, and the call rejects
+   * with `closed`. Do not await this call inside the session's work, where it behaves like `LockClient.close`.
+   *
+   * @typeParam Result Leave it out. It only makes this method compatible with `Session.close`.
+   */
+  close<Result extends CloseResult | void = CloseResult>(options?: CallOptions): Promise<Result>
+  /**
+   * Resolves when a close of the session or its client has ended, whichever code awaits it. The result lists the session
+   * unless the cluster confirmed its end. Reading it does not close the session. Work that awaits it waits for itself.
+   */
+  readonly closed: Promise<CloseResult>
+  /**
+   * Like `LockClient.withLock`, but the session keeps the lock alive. The work's signal also aborts when the session is
+   * lost or closed. Closing the session or its client waits for the work.
    */
   withLock<Result>(name: string, work: ClientWork<Result>, options?: InSession<WithLockOptions>): Promise<Result>
   withLock<Result>(name: string, options: InSession<WithLockOptions>, work: ClientWork<Result>): Promise<Result>
@@ -549,14 +560,14 @@ export interface ClientElection<Value = unknown> extends Election {
   proclaim(value: Value, options?: CallOptions): Promise<void>
 }
 
-/** A lock, session or request whose release no node confirmed. It expires by itself, after its TTL at the latest. */
+/** A lock, session or request whose release no node confirmed. Once its client has closed, it expires within its TTL. */
 export interface Unconfirmed {
   readonly what: 'lock' | 'session' | 'request'
   /** The lock's name or the session's ID. For a session that never got an ID, its requested name. */
   readonly name: string
 }
 
-/** The result of `LockClient.close`. */
+/** The result of closing a client or a session. */
 export interface CloseResult {
   /** Everything whose release was not confirmed; empty after a clean close. */
   readonly unconfirmed: readonly Unconfirmed[]

@@ -135,7 +135,10 @@ t.test('a schedule, campaign or worker that starts during a drain does no work',
   t.same(await cluster.until(closed), { unconfirmed: [] })
 })
 
-for (const way of ['stop', 'close'] as const)
+for (const [way, delayMs] of [
+  ['stop', 0],
+  ['close', 15_000],
+] as const)
   t.test(`a run that awaits ${way} itself is done when it returns`, async (t) => {
     const { work: resumed, finish } = slowWork()
     const work: ScheduledWork = async ({ signal }) => {
@@ -145,9 +148,10 @@ for (const way of ['stop', 'close'] as const)
     }
     const { begun, errors, stopBy, warnings } = await startRun(t, { work })
     finish()
-    await cluster.advance(10_000)
+    await cluster.advance(delayMs + 10_000)
     t.match(await cluster.client().runs(t.name), [{ state: 'done' }])
-    t.same([begun, errors, warnings()], [[firstAttempt], [], []])
+    t.same([begun, errors], [[firstAttempt], []])
+    t.match(warnings(), way === 'close' ? ['close() returns before the client has closed'] : [])
   })
 
 t.test('a hot reload replaces a client or a schedule during a run, which is executed once', async (t) => {

@@ -2,7 +2,8 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
-import type { Election, Lock, LockClient } from '../../../src/client/index.ts'
+import { isDeepStrictEqual } from 'node:util'
+import type { CloseResult, Election, Lock, LockClient } from '../../../src/client/index.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
 import { slowWork } from './job-fixture.ts'
 
@@ -66,14 +67,17 @@ for (const [form, start] of Object.entries(workForms)) {
   t.test(`close inside the work of ${form} returns, and the lock is kept until the work ends`, async (t) => {
     const { client, name, warnings, isHeld } = setUp(t)
     const { work, finish } = slowWork()
-    const results: unknown[] = []
+    const results: CloseResult[] = []
     start(client, name, async () => {
       await cluster.sleep(100)
       results.push(await client.close({ timeoutMs: 1000 }))
       await work()
     })
     await cluster.advance(4 * ttlMs)
-    t.same([results, await isHeld(name + suffix)], [[clean], true])
+    const held = { what: 'lock', name: name + suffix }
+    t.same([results.length, await isHeld(name + suffix)], [1, true])
+    t.ok(results[0]?.unconfirmed.some((each) => isDeepStrictEqual(each, held)))
+    t.match(warnings(), ['close() returns before the client has closed'])
     const closed = client.close()
     const state = track(closed)
     await cluster.advance(100)
@@ -88,7 +92,8 @@ t.test('close inside nested work returns although other work waits for the calle
   const { client, name } = setUp(t)
   const closeSoon = () => cluster.sleep(100).then(() => client.close())
   const closing = client.withLock(`${name}/outer`, () => client.withLock(`${name}/inner`, closeSoon))
-  t.same(await cluster.until(client.withLock(`${name}/other`, () => closing)), clean)
+  const { unconfirmed } = await cluster.until(client.withLock(`${name}/other`, () => closing))
+  t.same(unconfirmed.map((each) => each.name).toSorted(), [`${name}/inner`, `${name}/other`, `${name}/outer`])
 })
 
 t.test('close inside the work of another client waits like any other', async (t) => {
@@ -240,10 +245,11 @@ t.test('a session that its own work closes ends after that work', async (t) => {
   const { client, name, isHeld } = setUp(t)
   const session = await client.session()
   await session.acquire(name)
-  await session.withLock(`${name}/work`, async () => {
+  const working = session.withLock(`${name}/work`, async () => {
     await session.close()
     t.same([await isHeld(), await isHeld(`${name}/work`)], [true, true])
   })
+  await cluster.until(working)
   await cluster.advance(10)
   t.equal(await isHeld(), false)
 })

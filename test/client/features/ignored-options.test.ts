@@ -26,7 +26,7 @@ t.test('a call that releases does so before it rejects an unknown option', async
   await election.elected()
   const lock = await client.acquire('lock')
   const group = await client.acquireAll(['group'])
-  const ends = {
+  const ends: Record<string, Promise<unknown>> = {
     lock: lock.release(typo),
     group: group.release(typo),
     session: session.close(typo),

@@ -6,7 +6,7 @@ import type { Holder } from './holder.ts'
 
 type Reading = 'runs' | 'inspect' | 'listLocks' | 'listPauses' | 'leader' | 'observe' | 'watch'
 type Operating = 'revoke' | 'break' | 'pause' | 'resume' | 'retireSchedule' | 'retireGroup'
-type Closing = 'close' | symbol
+type Closing = 'close' | 'closed' | symbol
 export type ClientMethod = Exclude<keyof LockClient, Reading | Operating | Closing>
 type SessionMethod = Exclude<keyof LockSession, 'id' | 'signal' | 'remainingMs' | 'assertHeld' | Closing>
 
