@@ -32,7 +32,7 @@ export {
   shapeOf,
 } from './calls/shapes.ts'
 export type { Checked } from './calls/shapes.ts'
-export { isLackOfPages, lacksHolders } from './calls/whole-lock.ts'
+export { lacksHolders } from './calls/whole-lock.ts'
 export type { WholeLock } from './calls/whole-lock.ts'
 export { processEnvironment, singleThreadEnvironment } from './environment.ts'
 export { RunningSchedule } from './jobs/schedule.ts'

@@ -1,7 +1,7 @@
 // `ls`, `show`, `history` and `sessions`: list and inspect locks and sessions.
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { isHoldfastError, isLackOfPages, lacksHolders } from '../../client/internal.ts'
+import { isHoldfastError, lacksHolders } from '../../client/internal.ts'
 import type { LockPage, WholeLock } from '../../client/internal.ts'
 import { readPages, withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
@@ -10,7 +10,7 @@ import { Failure, failureOf, withLockName } from '../common/failures.ts'
 import { count, limitOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { durationText } from '../output/durations.ts'
-import { cellMax, printable, tableLines } from '../output/table.ts'
+import { cellMax, tableLines } from '../output/table.ts'
 import {
   byName,
   deadlockLines,
@@ -84,19 +84,8 @@ async function readOrSuggestStale<Result>(
   })
 }
 
-/** Operators need this command during an upgrade, so a node that cannot list the whole lock causes only a remark. */
-function readLock({ operations, output }: Cluster, name: string, flags: StaleFlags): Promise<WholeLock> {
-  return readOrSuggestStale(flags, async (consistency) => {
-    try {
-      return await operations.wholeLock(name, {}, { consistency })
-    } catch (error) {
-      if (!isLackOfPages(error)) throw error
-      output.remark(
-        `showing only the first holders and waiters of ${printable(name)}, because a node is older than release 2.0.0`,
-      )
-      return operations.lock(name, {}, { consistency })
-    }
-  })
+function readLock({ operations }: Cluster, name: string, flags: StaleFlags): Promise<WholeLock> {
+  return readOrSuggestStale(flags, (consistency) => operations.wholeLock(name, {}, { consistency }))
 }
 
 async function show(cluster: Cluster, name: string, flags: StaleFlags): Promise<void> {

@@ -145,7 +145,7 @@ t.test('a long poll stays while pings get a response, and leaves five seconds af
   const { time, results, send, open, dials } = await start(t)
   void send(longPoll)
   const backend = await open(0)
-  // An older node responds with 404.
+  // Any status shows that the connection works.
   for (const [index, status] of [200, 404, 200].entries()) {
     await time.pass(3000)
     await backend.respond(index + 1, status)

@@ -10,8 +10,6 @@ interface Page {
   readonly holders: readonly number[]
   readonly queue?: readonly number[]
   readonly holderCount?: number
-  readonly queueLength?: number
-  readonly severalCount?: number
   readonly cursor?: string | null
 }
 
@@ -54,11 +52,7 @@ t.test('a lock that changes hands between pages shows its new holder alone, and 
   t.same(lock, { holders: [2], queue: [3, 4] })
 })
 
-t.test('the lists of an older node are returned only if they are complete', async (t) => {
-  const needsUpgrade = { code: 'invalid_request', message: /all holders and waiters of a lock needs release 2\.0\.0/ }
-  t.same(await read({ holders: [1], holderCount: 1, queue: [2], queueLength: 1 }), { holders: [1], queue: [2] })
-  for (const counts of [{ holderCount: 2 }, { queueLength: 1 }, { severalCount: 1 }])
-    await t.rejects(read({ holders: [1], ...counts }), needsUpgrade)
-  const rejection = new HoldfastError('invalid_request', 'unknown field', { details: { field: 'cursor' } })
-  await t.rejects(read({ holders: [1], holderCount: 2, cursor: 'a' }, rejection), needsUpgrade)
+t.test('a page that cannot be read fails the whole read', async (t) => {
+  const outage = new HoldfastError('unreachable', 'no endpoint responded')
+  await t.rejects(read({ holders: [1], holderCount: 2, cursor: 'a' }, outage), outage)
 })
