@@ -2,6 +2,7 @@
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 import { parseDuration } from '../../base/durations.ts'
+import { securitySettingsOf } from '../../client/shared/default-scheme.ts'
 import { parseEndpointList } from '../../client/shared/endpoint-list.ts'
 import { isHoldfastError } from '../../client/shared/errors.ts'
 import { Failure } from './failures.ts'
@@ -125,7 +126,7 @@ export function count(range: { readonly min: number; readonly max?: number }): (
 
 function parseEndpoints(text: string): readonly string[] {
   try {
-    return parseEndpointList(text)
+    return parseEndpointList(text, securitySettingsOf({}))
   } catch (error) {
     if (!isHoldfastError(error)) throw error
     throw new InvalidArgumentError(error.message.replace(/^endpoints: (.)/, (_, first: string) => first.toUpperCase()))

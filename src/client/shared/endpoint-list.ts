@@ -1,27 +1,33 @@
 // Parses node addresses from the `endpoints` option, HOLDFAST_ENDPOINTS and `--endpoints`. The parsers return each
 // as `new URL(..).origin` followed by its path prefix, if any, and throw an `invalid_option` that names the cause.
+import { checkDefaultScheme } from './default-scheme.ts'
+import type { SecuritySettings } from './default-scheme.ts'
 import { invalid, mustBe } from './errors.ts'
 
 const example = 'http://10.0.0.1:7100'
 
 /**
- * Parses a list that is separated by commas, semicolons or white space. An entry without a scheme takes that of the other
- * entries, or else `http://`, so a list that starts with `https://` never sends a key in clear text.
+ * Parses a list that is separated by commas, semicolons or white space. An entry without a scheme gets `https://` if the
+ * client has a CA file, and otherwise the scheme of the other entries, or `http://`. A client with a secret accepts that
+ * implied `http://` only on loopback.
  */
-export function parseEndpointList(text: string): readonly string[] {
+export function parseEndpointList(text: string, security: SecuritySettings): readonly string[] {
   // A password may contain a separator, so this is checked before any part of the list is quoted in a message.
   checkNoPassword(text)
   const entries = text.split(/[\s,;]+/).filter((entry) => entry !== '')
   if (entries.length === 0) throw invalid('endpoints', `the list has no address; write one like ${example}`)
   const schemes = new Set(entries.flatMap((entry) => /^https?:\/\//i.exec(entry)?.[0].toLowerCase() ?? []))
-  const [scheme = 'http://'] = schemes
+  const [scheme = 'http://'] = security.hasCaFile ? ['https://'] : schemes
   for (const entry of entries) checkSpelling(entry)
   const endpoints = entries.map((entry) => {
     if (entry.includes('://')) return parseEndpoint(entry)
-    if (schemes.size > 1) throw malformed(entry, 'needs a scheme, because the list has both http:// and https://')
+    if (schemes.size > 1 && !security.hasCaFile)
+      throw malformed(entry, 'needs a scheme, because the list has both http:// and https://')
     if (!hasPort(entry) && entries.some(hasPort)) throw malformed(entry, 'has no port; give every address its own port')
     if (!hasPort(entry) && /\/./.test(entry)) throw malformed(entry, 'must start with http:// or https://')
-    return normalize(`${scheme}${entry}`, entry)
+    const endpoint = normalize(`${scheme}${entry}`, entry)
+    checkDefaultScheme(security, { entry, endpoint })
+    return endpoint
   })
   return [...new Set(endpoints)]
 }

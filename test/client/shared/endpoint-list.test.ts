@@ -1,7 +1,56 @@
 import t from 'tap'
-import { parseEndpointArray, parseEndpointList } from '../../../src/client/shared/endpoint-list.ts'
+import { parseEndpointArray, parseEndpointList as parseList } from '../../../src/client/shared/endpoint-list.ts'
+import { securitySettingsOf } from '../../../src/client/shared/default-scheme.ts'
 import { isHoldfastError } from '../../../src/client/shared/errors.ts'
+import { resolveOptions } from '../../../src/client/shared/options.ts'
+import type { ClientOptions } from '../../../src/client/shared/types.ts'
 import { fc } from '../../support/fast-check.ts'
+
+function parseEndpointList(text: string, options: Partial<ClientOptions> = {}, variables = {}): readonly string[] {
+  return parseList(text, securitySettingsOf(options, variables))
+}
+
+t.test('with a CA file, an entry without a scheme uses https', async (t) => {
+  t.same(parseEndpointList('a:1,localhost:2', { caFile: 'ca.pem' }), ['https://a:1', 'https://localhost:2'])
+  t.same(parseEndpointList('a:1', { key: 'hf_1' }, { HOLDFAST_CA_FILE: 'ca.pem' }), ['https://a:1'])
+  t.same(parseEndpointList('http://a:1,b:2', { caFile: 'ca.pem' }), ['http://a:1', 'https://b:2'])
+  t.same(parseEndpointList('a:1', {}, { HOLDFAST_CA_FILE: ' ' }), ['http://a:1'], 'an empty variable is unset')
+})
+
+t.test('a client with a secret rejects an implied http beyond loopback', async (t) => {
+  const message = (secret: string): string =>
+    `endpoints: the endpoint "a:1" has no scheme, and ${secret} would be sent in clear text: ` +
+    'write https://a:1, or http://a:1 on a trusted network'
+  const secrets = [
+    ['the access key', { key: 'hf_1' }, {}],
+    ['the access key', { keyFile: 'key' }, {}],
+    ['the access key', {}, { HOLDFAST_KEY: 'hf_1' }],
+    ['the access key', {}, { HOLDFAST_KEY_FILE: 'key' }],
+    ['the extra headers', { headers: { Authorization: 'Bearer a' } }, {}],
+    ['the extra headers', {}, { HOLDFAST_HEADERS: 'Authorization: Bearer a' }],
+    ['the extra headers', {}, { HOLDFAST_HEADERS_FILE: 'headers' }],
+  ] as const
+  for (const [secret, options, variables] of secrets)
+    for (const list of ['a:1', 'localhost:2,a:1', 'http://b:2,a:1'])
+      t.throws(() => parseEndpointList(list, options, variables), { code: 'invalid_option', message: message(secret) })
+  for (const host of ['localhost.example', 'mylocalhost', '127.0.0.1.example', '0.0.0.0', '128.0.0.1', '[::2]'])
+    t.throws(() => parseEndpointList(`${host}:1`, { key: 'hf_1' }), { message: /has no scheme/ }, host)
+})
+
+t.test('a client with a key accepts loopback, a written http and an inherited https', async (t) => {
+  const withKey = (list: string): readonly string[] => parseEndpointList(list, { key: 'hf_1' })
+  for (const host of ['localhost', 'n1.localhost', '127.0.0.1', '127.8.9.10', '[::1]'])
+    t.same(withKey(`${host}:1`), [`http://${host}:1`])
+  t.same(withKey('http://a:1'), ['http://a:1'])
+  t.same(withKey('https://a:1,b:2'), ['https://a:1', 'https://b:2'])
+  t.same(parseEndpointList('a:1', { headers: {} }, { HOLDFAST_KEY: '', HOLDFAST_HEADERS: 'A: b' }), ['http://a:1'])
+})
+
+t.test('the client applies these rules to HOLDFAST_ENDPOINTS, with its own options', async (t) => {
+  t.intercept(process, 'env', { value: { HOLDFAST_ENDPOINTS: 'a.invalid:1' } })
+  t.same(resolveOptions({ caFile: 'ca.pem' }).endpoints, ['https://a.invalid:1'])
+  t.throws(() => resolveOptions({ key: 'hf_1' }), { message: /has no scheme/ })
+})
 
 t.test('an entry without a scheme takes that of the others', async (t) => {
   const secure = ['https://a:7100', 'https://b:7100']
