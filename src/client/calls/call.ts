@@ -67,6 +67,8 @@ export interface CallSettings {
   readonly cluster?: string | null | undefined
   /** Added to the `details` of the call's errors. */
   readonly about?: CommonDetails | undefined
+  /** Whether an oversized response ends the call, because every node would send the same. See `isOversized`. */
+  readonly failsIfOversized?: boolean | undefined
   /** Called before the call rejects, if an attempt may have taken effect. */
   readonly onUnknown?: (() => void) | undefined
 }
@@ -411,6 +413,10 @@ export class RetryingCall {
       this.#cancelOpenPoll = failure.cancel
     }
     if (failure.kind === 'aborted') return { kind: 'aborted' }
+    if (failure.isOversized && this.#settings.failsIfOversized === true) {
+      const error = new HoldfastError('bad_answer', `bad_answer: ${endpoint}: ${failure.message}`, { cause: failure })
+      return { kind: 'rejected', error }
+    }
     if (this.#failure === null || !failure.isTimeout) this.#failure = failure
     this.#hasTimedOut ||= failure.isTimeout
     const why = failure.message
@@ -431,6 +437,11 @@ export class RetryingCall {
     const isDenied = this.#denials.isFinal(this.#deps.endpoints.origins)
     return isDenied ? { kind: 'rejected', error: this.#denials.error } : { kind: 'failed' }
   }
+}
+
+/** Whether a call has failed because of an oversized response. */
+export function isOversized({ cause }: HoldfastError): boolean {
+  return cause instanceof ExchangeError && cause.isOversized
 }
 
 function timeoutOf({ waitMs = 0 }: CallAttempt, { timeLeftMs, responseMs }: AttemptLimits): number {

@@ -226,6 +226,9 @@ export const isSessionView = acceptingApiType<Static<typeof api.SessionView>>()(
     waits: listOf(shapeOf({ lock: isString, sequence: isCount, position: isCount })),
   }),
 )
+export const isSessionTokensView = acceptingApiType<Static<typeof api.SessionTokensView>>()(
+  shapeOf({ session: isString, tokens: listOf(isCount) }),
+)
 export const isSessionsView = acceptingApiType<Static<typeof api.SessionsView>>()(
   shapeOf({ sessions: listOf(shapeOf({ ...sessionFields, requests: isCount })), cursor: orNull(isString) }),
 )

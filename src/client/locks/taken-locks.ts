@@ -5,6 +5,7 @@
 // session had before that renewal (H72). A long list may omit broken locks. So if a renewal reports more lost locks than
 // before (H49), or fewer requests than the client has locks, the client also asks the cluster which locks are missing and why.
 import type { NamedGrant } from '../calls/acquisition.ts'
+import { isOversized } from '../calls/call.ts'
 import type { LeaseHandle } from '../renewal/lease-manager.ts'
 import type { TakenLease } from '../renewal/renewal-state.ts'
 import type { LeaseRenewal } from '../renewal/messages.ts'
@@ -30,6 +31,8 @@ interface TrackedSession {
   readonly cluster: string | null
   readonly locks: ReadonlySet<HeldLock>
   readonly scope: Scope
+  /** Stops renewing the session, and loses it with all its locks. */
+  readonly lose: (reason: HoldfastError) => void
 }
 
 export class TakenLocks {
@@ -115,8 +118,7 @@ export class TakenLocks {
     this.#isInDoubt = false
     this.#isReconciling = true
     try {
-      const { holds } = await this.#context.operations.session(session, { signal, cluster })
-      const tokens = new Set(holds.map(({ token }) => token))
+      const tokens = new Set(await this.#context.operations.sessionTokens(session, { signal, cluster }))
       const gone = known.filter((lock) => !tokens.has(lock.token) && lock.remainingMs() > 0)
       await Promise.all(
         gone.map(async (lock, index) =>
@@ -125,8 +127,9 @@ export class TakenLocks {
       )
     } catch (error) {
       if (!isHoldfastError(error)) throw error
-      // Try again after the next renewal.
-      this.#isInDoubt = true
+      if (isOversized(error)) this.#loseSession(error, onLost)
+      // Otherwise, try again after the next renewal.
+      else this.#isInDoubt = true
     } finally {
       this.#isReconciling = false
     }
@@ -145,6 +148,19 @@ export class TakenLocks {
     // Locks that this client is releasing are also missing. Only a lock that still counts as held was taken away.
     if (held.remainingMs() === 0) return
     held.lose(this.#lossBy({ lock: held.name, token: held.token }, ending))
+    this.#applyOnLost(held, onLost)
+  }
+
+  /** The client cannot tell which locks were taken, so none of them is safe to use. */
+  #loseSession(cause: HoldfastError, onLost: OnLost): void {
+    const { session, locks, lose } = this.#tracked
+    const [anyLock] = locks
+    const why = 'locks were taken from it, and the response that says which is too large. Upgrade every node'
+    lose(lockLost({ what: `session ${session}`, why, session, cause }))
+    if (anyLock !== undefined) this.#applyOnLost(anyLock, onLost)
+  }
+
+  #applyOnLost(held: HeldLock, onLost: OnLost): void {
     if (onLost === 'abort') return
     // Register an expired lease, which ends the process like any lost lease. The session keeps its other locks until
     // then.

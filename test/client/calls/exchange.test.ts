@@ -253,5 +253,10 @@ t.test('the response to a GET may be large, but the response to a POST may not',
   const body = JSON.stringify({ text: 'x'.repeat(3 * 1024 * 1024) })
   const server = await startHostileServer(t, (socket) => void socket.write(http({ body })))
   t.match(await exchange(server.url, { method: 'GET', path: '/v1/locks', body: undefined }), { status: 200 })
-  await t.rejects(exchange(server.url), { name, kind: 'bad_answer', message: /more than 1048576 bytes/ })
+  await t.rejects(exchange(server.url), {
+    name,
+    kind: 'bad_answer',
+    isOversized: true,
+    message: /more than 1048576 bytes/,
+  })
 })
