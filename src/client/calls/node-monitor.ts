@@ -1,4 +1,4 @@
-// Detects failed nodes and cluster outages while calls are pending.
+// Detects failed nodes while calls are pending.
 //
 // A dead or hung node is silent, but so is a healthy node while a request waits for a lock. A node that has been silent
 // for a moment is therefore probed, once for all its calls. If the probe fails, the calls move to another node, in time
@@ -16,9 +16,7 @@
 //
 // The connection monitor mainly serves load balancers, which these runs did not simulate. Measure these cases again
 // before you remove a detector or add a fourth.
-import { elapsedMs } from '../shared/clock.ts'
-import type { Clock, Instant, Timer } from '../shared/clock.ts'
-import type { Trouble } from '../shared/types.ts'
+import type { Timer } from '../shared/clock.ts'
 import { sleep, Stopper } from '../shared/stop-signal.ts'
 import { ExchangeError } from './exchange.ts'
 import { parseProblem } from './responses.ts'
@@ -216,43 +214,5 @@ class Probe {
   async #sleep(delayMs: number): Promise<null> {
     await sleep(this.#environment, { delayMs, signal: this.#stopper }).catch(() => {})
     return null
-  }
-}
-
-const reportAfterMs = 3000
-
-/**
- * Reports to `onTrouble` that no endpoint is responding, long before any call times out. It needs no timer, because it
- * sees every attempt and a failing call makes one every few seconds.
- */
-export class OutageReporter {
-  readonly #clock: Clock
-  readonly #report: (trouble: Trouble) => void
-  #failingSince: Instant | null = null
-  #wasReported = false
-
-  constructor(clock: Clock, report: (trouble: Trouble) => void) {
-    this.#clock = clock
-    this.#report = report
-  }
-
-  /** Records that a node served a request. */
-  recordSuccess(): void {
-    this.#failingSince = null
-    if (!this.#wasReported) return
-    this.#wasReported = false
-    this.#report({ kind: 'recovered', message: 'the cluster is responding again' })
-  }
-
-  /** Records a failed attempt. `why` names the endpoint and the failure. */
-  recordFailure(why: string): void {
-    const now = this.#clock.now()
-    this.#failingSince ??= now
-    if (this.#wasReported || elapsedMs({ from: this.#failingSince, to: now }) < reportAfterMs) return
-    this.#wasReported = true
-    this.#report({
-      kind: 'unreachable',
-      message: `no node of the cluster has been available for ${reportAfterMs} ms: ${why}`,
-    })
   }
 }

@@ -74,7 +74,7 @@ export interface Trouble {
    * - `unreachable`: no node has been usable for three seconds. Calls keep retrying until their timeout. This is also
    *   reported when a watch waits for a valid key in `keyFile`.
    * - `renewal_late`: two thirds of the TTL have passed since a lock or session was last renewed. It is still held.
-   * - `recovered`: the cluster is responding again.
+   * - `recovered`: the cluster is responding again. It follows every outage, also if the client makes no further call.
    * - `waits_for_itself`: a call has waited almost a minute for a lock that this client holds. Either a concurrent
    *   call holds it, or the call is nested in the work under that lock. Locks are not reentrant.
    * - `partitions_differ`: another worker of a partition group has a different list, as during a deployment.

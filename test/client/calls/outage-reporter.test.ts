@@ -1,6 +1,7 @@
 import t from 'tap'
 import { Operations } from '../../../src/client/calls/operations.ts'
 import { resolveOptions } from '../../../src/client/shared/options.ts'
+import { sleep } from '../../../src/client/shared/stop-signal.ts'
 import type { Trouble } from '../../../src/client/shared/types.ts'
 import { granted, problem, stillWaiting, VirtualEnvironment } from '../../support/client/virtual-environment.ts'
 import type { ScriptedResult, SentRequest } from '../../support/client/virtual-environment.ts'
@@ -51,4 +52,26 @@ t.test("a node's rejection and a queue position end an outage, as a grant does",
   const queuedThenDown = (request: SentRequest): ScriptedResult =>
     request.atMs < 25_000 ? { ...stillWaiting(request), afterMs: 1000 } : fault
   t.same(await troublesOfAcquire(fault, queuedThenDown), ['unreachable', 'recovered', 'unreachable'])
+})
+
+const ready = { status: 200, body: { ready: true } }
+
+t.test('a ready node does not end an outage while calls keep failing', async (t) => {
+  const kinds: string[] = []
+  const world = new VirtualEnvironment(({ path }) => (path === '/readyz' ? ready : { status: 401, body: {} }))
+  const onTrouble = ({ kind }: Trouble): void => void kinds.push(kind)
+  const options = resolveOptions({ endpoints: ['http://gateway:1'], timeoutMs: 60_000, onTrouble })
+  await t.rejects(world.run(new Operations({ environment: world, options }).lock('x')), { code: 'bad_answer' })
+  t.same(kinds, ['unreachable'])
+})
+
+t.test('a closed client sends no probe', async (t) => {
+  const world = new VirtualEnvironment(() => ({ fails: 'refused' }))
+  const options = resolveOptions({ endpoints: ['http://a:1'], onTrouble: () => {} })
+  const operations = new Operations({ environment: world, options })
+  await t.rejects(world.run(operations.lock('x')), { code: 'unreachable' })
+  await world.run(operations.resources.endAll({ timeoutMs: 1000 }))
+  const before = world.sent.length
+  await world.run(sleep(world, { delayMs: 10_000, signal: undefined }))
+  t.equal(world.sent.length, before)
 })
