@@ -134,6 +134,8 @@ export const isReleased = acceptingApiType<Static<typeof api.ReleaseResponse>>()
 export const isRepeatedRelease = (released: object): boolean => 'repeated' in released && released.repeated === true
 /** Whether a release response says that a run was given up, because the release had no outcome. */
 export const hasGivenUpRun = (released: object): boolean => 'givenUp' in released && released.givenUp === true
+/** Whether a release response says that a run was completed after its grant had ended. */
+export const hasCompletedRunLate = (released: object): boolean => 'late' in released && released.late === true
 export const isSessionOpened = acceptingApiType<Static<typeof api.OpenSessionResponse>>()(
   shapeOf({ session: isString, ttlMs: isCount, validForMs: isCount }),
 )

@@ -287,9 +287,11 @@ export interface ClientLock extends Lock {
   /** The job run for which the lock is held; null unless it was acquired with `once`. */
   readonly run: HeldRun | null
   /**
-   * Releases the lock like `Lock.release`. A lock acquired with `once` needs an `outcome`. Without a valid one, the
-   * lock is released, the run is given up, and the call rejects with `invalid_option`. If the lock is disposed of
-   * first, or its session is closed, the attempt counts as failed.
+   * Releases the lock like `Lock.release`. A lock acquired with `once` needs an `outcome`. Without one, the client
+   * warns, and the attempt counts as failed, as it does if the lock is disposed of or its session is closed.
+   *
+   * With an invalid outcome or an unknown option in its place, the run is given up, and the call rejects with
+   * `invalid_option`. A later call with `done` still completes the run, unless it was retried meanwhile.
    */
   release(options?: ReleaseOptions): Promise<void>
   /**

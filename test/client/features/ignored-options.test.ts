@@ -1,6 +1,7 @@
 // Tests options that a method would ignore, and releases of a run without an outcome.
 import t from 'tap'
 import { TestCluster } from '../../../src/testing/index.ts'
+import { startWorld } from '../../support/client/client-world.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
 t.teardown(() => cluster.stop())
@@ -37,7 +38,6 @@ t.test('a call that releases does so before it rejects an unknown option', async
 })
 
 const mistakes = {
-  'no options': undefined,
   'a typo': { result: 'done' },
   'an invalid outcome': { outcome: 'ok' },
   'a string': 'done',
@@ -46,11 +46,37 @@ const mistakes = {
 for (const [kind, options] of Object.entries(mistakes))
   t.test(`a run that is released with ${kind} frees its lock, and is given up`, async (t) => {
     const lock = await client.acquire(kind, { once: 'today' })
-    const message = /run today of job .* was released without (an|a valid) outcome.* Pass outcome 'done'/
+    const message = /run today of job .* was released without a valid outcome.* Pass outcome 'done'/
     await t.rejects(lock.release(options as object), invalid(message))
     t.same(await holdersOf(kind), [])
     t.match(await client.runs(kind), [{ state: 'given_up' }])
   })
+
+t.test("a release in `finally` keeps the work's error, and the run is attempted again", async (t) => {
+  const warnings = t.capture(process, 'emitWarning')
+  const attempt = async (): Promise<void> => {
+    const lock = await client.acquire('finally', { once: 'today' })
+    try {
+      throw new Error('of the work')
+    } finally {
+      await lock.release()
+    }
+  }
+  await t.rejects(attempt(), { message: 'of the work' })
+  t.match(warnings(), [{ args: { 0: 'run today of job finally was released without an outcome, so this attempt' } }])
+  const next = await client.acquire('finally', { once: 'today' })
+  t.equal(next.run?.attempt, 2)
+  await next.release({ outcome: 'done' })
+})
+
+t.test('a late done is rejected by a cluster that cannot complete the run', async (t) => {
+  const { client: ofWorld, intercept } = await startWorld(t)
+  const lock = await ofWorld.acquire('job', { once: 'today' })
+  await t.rejects(lock.release(Object({ outcome: 'ok' })), { code: 'invalid_option' })
+  const body = { lock: 'job', token: lock.token, released: true, repeated: true }
+  intercept(async () => ({ status: 200, body, cluster: null, leader: null, retryAfterMs: null }))
+  await t.rejects(lock.release({ outcome: 'done' }), { code: 'attempts_exhausted' })
+})
 
 t.test('a release in `finally` does nothing after the outcome has been reported', async (t) => {
   const lock = await client.acquire('reported', { once: 'today' })
