@@ -1,4 +1,5 @@
 // Describes a pause in the same words in the errors of a node, the client and the command line.
+import { printableJson } from './printable-json.ts'
 
 /** An operator's pause, during which the cluster makes no new grant for a lock or a prefix. */
 export interface Pause {
@@ -27,8 +28,8 @@ type DescribedPause = Pick<Pause, 'reason' | 'owner' | 'identity' | 'endsAt'>
  * and the reason, so both are quoted, which keeps a line break from injecting a line into a log.
  */
 export function describePause({ reason, owner, identity, endsAt }: DescribedPause): string {
-  const label = owner === null ? null : JSON.stringify(owner)
+  const label = owner === null ? null : printableJson(owner)
   const who = identity !== null && label !== null ? `${identity} (${label})` : (identity ?? label)
   const until = endsAt === null ? 'it is resumed' : endsAt.replace(/\.\d+Z$/, 'Z')
-  return `paused${who === null ? '' : ` by ${who}`} until ${until}${reason === null ? '' : `: ${JSON.stringify(reason)}`}`
+  return `paused${who === null ? '' : ` by ${who}`} until ${until}${reason === null ? '' : `: ${printableJson(reason)}`}`
 }

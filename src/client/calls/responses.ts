@@ -1,6 +1,7 @@
 // Validates the API's responses and converts its error responses to HoldfastErrors. Only the fields that the client
 // uses are checked.
 import type { ErrorCode as ApiErrorCode } from '../../api/errors.ts'
+import { escapeControls } from '../../base/printable-json.ts'
 import { errorRowOf } from '../shared/error-table.ts'
 import type { RetryClass } from '../shared/error-table.ts'
 import { HoldfastError } from '../shared/errors.ts'
@@ -398,7 +399,10 @@ export function parseRejection(response: ExchangeResponse, about: CommonDetails)
   const which = about.lock === undefined ? '' : ` (lock ${reported.lock ?? about.lock}${heldBy(reported.holders)})`
   // Redact tokens: error messages reach logs and end users, and a token is enough to release a lock.
   const text = reported.token === undefined ? detail : detail.replace(`token ${reported.token}`, 'the token')
-  const error = new HoldfastError(code, `${code}: ${text}${which}`, { details: { ...about, status, ...reported } })
+  // The text may contain what another caller wrote, such as the reason for a revocation.
+  const error = new HoldfastError(code, escapeControls(`${code}: ${text}${which}`), {
+    details: { ...about, status, ...reported },
+  })
   return { meaning, error }
 }
 

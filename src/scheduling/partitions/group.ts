@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto'
 import { partitionPrefixOf, partitionsMax } from '../../base/partition-groups.ts'
 import type { MemberRecord } from '../../base/partition-groups.ts'
+import { printableJson } from '../../base/printable-json.ts'
 import type { SettingErrors } from '../setting-errors.ts'
 
 /** Leaves room in a lock name for a session ID. */
@@ -78,6 +79,6 @@ export interface Snapshot {
 export function describeDissent({ name, names, digest }: Group, { members }: Snapshot, session: string): string | null {
   const other = members.find((member) => member.digest !== digest && member.session !== session)
   if (other === undefined) return null
-  const counts = `${names.length} here, ${other.partitions} at ${JSON.stringify(other.owner)}`
+  const counts = `${names.length} here, ${other.partitions} at ${printableJson(other.owner)}`
   return `the workers of ${name} have different partitions (${counts}), which is normal only during a deployment`
 }
