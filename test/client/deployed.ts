@@ -12,6 +12,7 @@ export const clientDependencies = [
   'base/name-scope.js',
   'base/partition-groups.js',
   'base/pause-text.js',
+  'base/pem-text.js',
   'base/printable-json.js',
   'base/real-timers.js',
   'base/run-names.js',

@@ -3,8 +3,9 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { isKeyMaterial, mayBeKeyMaterial } from '../../base/key-material.ts'
+import { whyNotPemText } from '../../base/pem-text.ts'
 import { monotonicMs } from '../../base/real-timers.ts'
-import { decodeUtf8, notUtf8 } from '../../base/utf8.ts'
+import { decodeUtf8 } from '../../base/utf8.ts'
 import { invalid, isHoldfastError } from './errors.ts'
 import type { HoldfastError } from './errors.ts'
 import { readInBackground } from './file-reader.ts'
@@ -157,7 +158,7 @@ function readSync(source: Source): Source {
 
 function withContent(source: Source, bytes: Buffer): Source {
   const text = decodeUtf8(bytes)
-  if (text === null) throw invalidSource(source, notUtf8)
+  if (text === null) throw invalidSource(source, whyNotPemText(bytes))
   return { ...source, text }
 }
 

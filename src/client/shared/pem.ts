@@ -2,6 +2,7 @@
 // cannot read in a whole file. No error contains any of the text.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
+import { withoutEmptyLines } from '../../base/pem-text.ts'
 import { invalidSource } from './credential-files.ts'
 import type { Source, Sources } from './credential-files.ts'
 
@@ -19,7 +20,7 @@ const blockRule = 'with BEGIN and END on lines of their own, without indentation
 
 /** Returns all certificates in the file, or throws. */
 export function parseCertificates([source]: Sources): string {
-  const blocks = source.text.match(certificateBlock)
+  const blocks = withoutEmptyLines(source.text).match(certificateBlock)
   if (blocks === null) throw invalidSource(source, 'must contain certificates in PEM')
   const unreadable = blocks.findIndex((block) => !canLoad(() => new X509Certificate(block)))
   if (unreadable !== -1)
@@ -46,7 +47,7 @@ export function parseClientCertificate([source, keySource = source]: Sources): C
 function privateKeyIn(source: Source): string {
   if (encryptedKey.test(source.text))
     throw invalidSource(source, 'has an encrypted private key; decrypt it with `openssl pkey`')
-  const [key = ''] = keyBlock.exec(source.text) ?? []
+  const [key = ''] = keyBlock.exec(withoutEmptyLines(source.text)) ?? []
   if (!canLoad(() => createPrivateKey(key)))
     throw invalidSource(source, `must contain a private key in PEM ${blockRule}`)
   return key
