@@ -42,11 +42,7 @@ export class StateImage {
   }
 
   rowsOf(generation: number): Rows {
-    const known = this.#generations.get(generation)
-    if (known !== undefined) return known
-    const rows: Rows = new Map()
-    this.#generations.set(generation, rows)
-    return rows
+    return this.#generations.getOrInsertComputed(generation, () => new Map())
   }
 
   /** Applies a batch. A null value in `changes` deletes the record. */

@@ -20,7 +20,7 @@ export class ScheduleRegistry<Schedule extends { readonly name: string }> {
         'name',
         `this client already has a schedule of job ${name}. Give each task its own job name, or stop the other schedule first`,
       )
-    this.#byJob.set(name, (this.#byJob.get(name) ?? new Set<Schedule>()).add(schedule))
+    this.#byJob.getOrInsert(name, new Set()).add(schedule)
   }
 
   delete(schedule: Schedule): void {

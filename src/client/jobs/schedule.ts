@@ -199,13 +199,11 @@ export class RunningSchedule implements Schedule {
   }
 
   static #schedulingOf(context: ClientContext): Scheduling {
-    const scheduling = schedulings.get(context) ?? {
+    return schedulings.getOrInsertComputed(context, () => ({
       registry: new ScheduleRegistry<RunningSchedule>((each) => !each.#isStopped()),
       timetables: new SharedTimetables(),
       starts: new StartQueue(context.environment),
-    }
-    schedulings.set(context, scheduling)
-    return scheduling
+    }))
   }
 
   #upcoming(count: number): readonly Date[] {

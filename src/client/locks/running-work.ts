@@ -13,8 +13,6 @@ export type WaitingMethod = 'close' | 'resign'
 
 /** The work that encloses the current code, from the outermost to the innermost. */
 const enclosing = new AsyncLocalStorage<readonly RunningWork[]>()
-/** The running work of all clients in the process. */
-let runningCount = 0
 
 /**
  * The running work whose context the current code has, from the outermost to the innermost. The work does not always
@@ -36,7 +34,6 @@ export class RunningWork {
     this.locks = locks
     this.#registry = registry
     registry.add(this)
-    runningCount++
   }
 
   get isRunning(): boolean {
@@ -64,8 +61,6 @@ export class RunningWork {
     this.#returned.stop()
     this.#registry.delete(this)
     this.#stopped.stop()
-    // Before Node.js 24, an enabled storage slows down every promise of the process.
-    if (--runningCount === 0) enclosing.disable()
   }
 
   /** Stops renewing the locks without releasing them. Work that still runs at their deadline loses them as usual. */

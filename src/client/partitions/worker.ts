@@ -94,8 +94,7 @@ export class RunningWorker implements PartitionWorker {
     const stops = caller === undefined ? [context.closing] : [context.closing, caller]
     const unsubscribes = stops.map((stop) => listenTo(stop, () => this.#stopping.abort()))
     if (stops.some(({ aborted }) => aborted)) this.#stopping.abort()
-    const siblings = workersOf.get(context) ?? new Set()
-    workersOf.set(context, siblings.add(this))
+    const siblings = workersOf.getOrInsert(context, new Set()).add(this)
     for (const sibling of siblings) sibling.#membership?.update()
     await runCampaign(context, {
       signal: this.#stopping.signal,

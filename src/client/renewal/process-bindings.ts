@@ -63,14 +63,8 @@ export interface NetworkSettings {
   readonly ciphers: string
   readonly addressOrder: ReturnType<typeof dns.getDefaultResultOrder>
   readonly triesAllAddresses: boolean
-  /** Trusted CA certificates in PEM. Null on Node.js versions that cannot list them, where trust is process-wide. */
+  /** Trusted CA certificates in PEM. Null if the client does not use the default ones. */
   readonly caCertificates: readonly string[] | null
-}
-
-/** These functions exist since Node.js 22.19 and 24.5. */
-interface TrustFunctions {
-  getCACertificates?(kind: 'default'): string[]
-  setDefaultCACertificates?(certificates: readonly string[]): void
 }
 
 /**
@@ -78,15 +72,13 @@ interface TrustFunctions {
  * does not free their copy of about 1 MiB when a thread ends.
  */
 export function networkSettings({ usesDefaultTrust }: { readonly usesDefaultTrust: boolean }): NetworkSettings {
-  const trust: typeof tls & TrustFunctions = tls
-  const canSet = trust.setDefaultCACertificates !== undefined
   return {
     minVersion: tls.DEFAULT_MIN_VERSION,
     maxVersion: tls.DEFAULT_MAX_VERSION,
     ciphers: tls.DEFAULT_CIPHERS,
     addressOrder: dns.getDefaultResultOrder(),
     triesAllAddresses: net.getDefaultAutoSelectFamily(),
-    caCertificates: usesDefaultTrust && canSet ? (trust.getCACertificates?.('default') ?? null) : null,
+    caCertificates: usesDefaultTrust ? tls.getCACertificates('default') : null,
   }
 }
 
@@ -101,6 +93,5 @@ export function useNetworkSettings(settings: NetworkSettings): void {
 
 /** Node.js cannot list the CAs of OpenSSL's store, and setting any list drops them. So only a changed list is set. */
 function useCaCertificates(wanted: readonly string[]): void {
-  const trust: typeof tls & TrustFunctions = tls
-  if (!isDeepStrictEqual(wanted, trust.getCACertificates?.('default'))) trust.setDefaultCACertificates?.(wanted)
+  if (!isDeepStrictEqual(wanted, tls.getCACertificates('default'))) tls.setDefaultCACertificates(wanted)
 }

@@ -40,9 +40,7 @@ export async function readInBackground(file: string): Promise<Buffer> {
 /** Returns null if no thread can be started. The read then waits for the pool, and `Reloader` reports a long wait. */
 function threadFor(file: string): ReaderThread | null {
   try {
-    const thread = threadsByFile.get(file) ?? new ReaderThread(file, () => threadsByFile.delete(file))
-    threadsByFile.set(file, thread)
-    return thread
+    return threadsByFile.getOrInsertComputed(file, () => new ReaderThread(file, () => threadsByFile.delete(file)))
   } catch {
     return null
   }

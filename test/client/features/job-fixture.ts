@@ -60,7 +60,6 @@ export function missedIn(errors: readonly unknown[]): readonly string[] {
 export const untilAborted: ScheduledWork = ({ signal }) => new Promise((end) => signal.addEventListener('abort', end))
 
 export function slowWork() {
-  let finish = (): void => {}
-  const finished = new Promise<void>((resolve) => (finish = resolve))
+  const { promise: finished, resolve: finish } = Promise.withResolvers<void>()
   return { work: () => finished, finish }
 }

@@ -27,13 +27,6 @@ class Observable {
   }
 }
 
-/** The result of `iterator.map()`. Node.js 20 has no iterator helpers, so it gets an object with their tag. */
-function mappedRows(): unknown {
-  const map: unknown = Reflect.get(rows(), 'map')
-  if (typeof map === 'function') return Reflect.apply(map, rows(), [String])
-  return Object.create({ [Symbol.toStringTag]: 'Iterator Helper' })
-}
-
 async function startCluster(t: Test): Promise<TestCluster> {
   const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   t.teardown(() => cluster.stop())
@@ -136,7 +129,7 @@ for (const [method, call] of Object.entries(calls))
   t.test(`work of ${method} that returns a lazy result fails, and its lock is released`, async (t) => {
     const cluster = await startCluster(t)
     const observer = cluster.client()
-    for (const [number, create] of [rows, pages, mappedRows, () => new Observable()].entries()) {
+    for (const [number, create] of [rows, pages, () => rows().map(String), () => new Observable()].entries()) {
       const name = `export-${number}`
       const message = new RegExp(
         `the work of ${method}\\(\\) for ${name}\\S* returned an? (generator|lazy iterator|observable), which`,

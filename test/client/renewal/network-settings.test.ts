@@ -8,8 +8,8 @@ t.test('another thread can use the TLS versions, CAs and address order that this
   const before = tls.DEFAULT_MIN_VERSION
   t.teardown(() => (tls.DEFAULT_MIN_VERSION = before))
   tls.DEFAULT_MIN_VERSION = 'TLSv1.3'
-  // A single CA, because Node.js does not keep the order of several. Node.js 20 has no such setting.
-  Object(tls).setDefaultCACertificates?.(tls.rootCertificates.slice(0, 1))
+  // A single CA, because Node.js does not keep the order of several.
+  tls.setDefaultCACertificates(tls.rootCertificates.slice(0, 1))
   const settings = networkSettings({ usesDefaultTrust: true })
   const program = `
     const { parentPort, workerData } = require('node:worker_threads')
@@ -23,7 +23,7 @@ t.test('another thread can use the TLS versions, CAs and address order that this
 })
 
 t.test('per-thread CA certificates are copied only if TLS is used and they differ', async (t) => {
-  const { getCACertificates, setDefaultCACertificates } = Object(tls)
+  const { getCACertificates, setDefaultCACertificates } = tls
   t.teardown(() => Object.assign(tls, { getCACertificates, setDefaultCACertificates }))
   const used: unknown[] = []
   Object.assign(tls, {
