@@ -10,30 +10,11 @@ import threading
 import pytest
 
 import holdfast
+from support.holders import hold_in_thread, outlast_ttl
 from support.processes import PROGRAMS, run_python
 from support.waiting import TIMEOUT, in_thread, until, until_async, wait_for_background_requests
 
 pytestmark = pytest.mark.usefixtures("no_slowness_warnings")
-
-
-def hold_in_thread(client, name, work):
-    """Calls `work` in a block. Returns its lock, and the future of its thread."""
-    locks = queue.SimpleQueue()
-
-    def hold():
-        with client.lock(name) as lock:
-            locks.put(lock)
-            work()
-
-    thread = in_thread(hold)
-    return locks.get(timeout=TIMEOUT), thread
-
-
-def outlast_ttl(clock, *locks):
-    """Advances the clock beyond the TTL and the client's timeout, and expects a renewal at each step."""
-    for _ in range(3):
-        clock.advance(250)
-        until(lambda: all(lock._request.lease.deadline > holdfast.now() + 550 for lock in locks))
 
 
 def test_closing_ends_waits_and_waits_for_other_threads(client, operator, clock, name, gate):
@@ -51,7 +32,7 @@ def test_closing_ends_waits_and_waits_for_other_threads(client, operator, clock,
     assert len(operator.holders(lock.name)) == 1
 
     gate.set()
-    closing.result()
+    assert closing.result() == []
     assert operator.is_free(lock.name)
     worker.result()
 
@@ -82,7 +63,7 @@ def test_closing_waits_for_the_batch_of_a_partition_without_a_limit(client, oper
     assert not closing.done()
     assert not running._worker.is_given_up
     gate.set()
-    closing.result(TIMEOUT)
+    assert closing.result(TIMEOUT) == []
     assert operator.is_free(lock.name)
 
 
@@ -112,7 +93,7 @@ def test_forgotten_manual_locks_are_left_to_expire_after_the_timeout_of_the_clie
     with pytest.raises(holdfast.LockLost, match="closed before its holder released it"):
         locks[0].release()
     assert [len(operator.holders(f"{name}/{each}")) for each in "abc"] == [1, 1, 1]
-    in_thread(client.close).result(TIMEOUT)
+    assert in_thread(client.close).result(TIMEOUT) == closing.result() == [f"{name}/{each}" for each in "abc"]
 
 
 def test_a_manual_lock_is_renewed_for_as_long_as_work_runs(client, operator, clock, name, gate):
@@ -152,12 +133,12 @@ def test_closing_does_not_wait_for_work_that_has_lost_its_lock(client, operator,
 def test_work_that_closes_its_client_waits_for_no_work_and_keeps_its_lock(client, operator, clock, name, gate):
     other, _ = hold_in_thread(client, f"{name}/other", gate.wait)
     with client.lock(name) as lock:
-        client.close()
+        assert client.close() == [name, other.name]
         assert lock.lost.is_set()
         outlast_ttl(clock, lock, other)
     assert operator.is_free(name)
     gate.set()
-    until(lambda: client._process.state.name == "CLOSED")
+    assert client.wait_closed(TIMEOUT)
     assert operator.is_free(other.name)
 
 
@@ -179,14 +160,6 @@ def test_a_signal_handler_on_the_thread_of_the_work_can_close_the_client(client,
             assert len(operator.holders(name)) == 1
     finally:
         signal.signal(signal.SIGUSR1, previous)
-    assert operator.is_free(name)
-
-
-async def test_a_subtask_of_a_block_does_not_wait_for_that_block(async_client, operator, name):
-    with pytest.raises(holdfast.ClientClosed):
-        async with async_client.lock(name):
-            await holdfast.uninterrupted(async_client.close())
-            await asyncio.Future()
     assert operator.is_free(name)
 
 

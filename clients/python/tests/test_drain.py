@@ -287,7 +287,8 @@ async def test_a_canceled_scope_of_anyio_drains(async_client, operator, name, ca
     assert_done(operator, name)
 
 
-async def test_a_subtask_of_a_run_can_close_the_client(async_client, operator, name):
+async def test_a_subtask_of_a_run_can_close_the_client(async_client, operator, name, monkeypatch):
+    monkeypatch.setattr("holdfast._closing._INHERITED_WAIT", 0)
     await async_client.schedule(name, "@yearly", lambda lock: asyncio.gather(async_client.close()), **DUE)
     assert_done(operator, name)
 

@@ -124,6 +124,19 @@ def test_a_call_that_finds_the_session_ended_stops_all_holders(session, operator
     assert lock.lost.is_set()
 
 
+def test_closing_a_lost_session_frees_its_locks_once_its_work_has_ended(session, operator, clock, name, gate):
+    manual = session.acquire(f"{name}/manual")
+    _, working = start_work(session, name, gate)
+    clock.advance(TTL)
+    session.close()
+    assert not session.wait_closed(0)
+    assert not operator.is_free(manual.name)
+    gate.set()
+    assert isinstance(working.exception(TIMEOUT), holdfast.LockLost)
+    assert session.wait_closed(TIMEOUT)
+    assert operator.is_free(name) and operator.is_free(manual.name)
+
+
 def test_a_revoked_session_is_closed_only_after_its_work(session, operator, clock, name, gate):
     lock, working = start_work(session, name, gate)
     operator.call("DELETE", f"/v1/sessions/{session.id}?revoke=true")
@@ -274,14 +287,14 @@ def test_closing_ends_waits_and_keeps_renewing_until_the_work_has_ended(session,
     assert not operator.is_free(manual.name)
     gate.set()
     working.result(TIMEOUT)
-    closing.result(TIMEOUT)
+    assert closing.result(TIMEOUT) == []
     assert not is_open(operator, session)
 
 
 def test_work_that_outlasts_the_timeout_of_close_leaves_the_session_to_expire(session, operator, name, gate):
     manual = session.acquire(f"{name}/manual")
     _, working = start_work(session, name, gate)
-    session.close(0)
+    assert session.close(0) == [name, manual.name]
     with pytest.raises(holdfast.LockLost, match=f"session {session.id} was closed .* left to expire"):
         manual.release()
     gate.set()

@@ -7,14 +7,15 @@ interrupt the protocol.
 import contextlib
 import math
 import os
-import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable
 
 from ._cancellation import Forked, ProcessCancellation
-from ._clock import CLOCK_CHECK_INTERVAL, check_interval, now, waiting_check_interval
+from ._clock import check_interval, now, waiting_check_interval
+from ._failure import GRACE_PERIOD
 from ._thread_cache import ThreadCache
 from ._transport import Json, Transport
+from ._waitable import Waitable
 
 _running: set[Activity] = set()
 
@@ -36,13 +37,16 @@ def waiting_interval() -> float:
     return waiting_check_interval(threads=len(_running))
 
 
-class Activity(ABC):
+class Activity(Waitable, ABC):
     # Whether it continues until it is stopped, as workers and campaigns do. A shutdown stops those before its drain.
     is_continuous = False
     # Whether a closing client waits for it no longer.
     is_given_up = False
+    # Until when a failed program waits for it.
+    grace_until = math.inf
 
     def __init__(self, transport: Transport, name: str, fields: Json, *, timeout: float) -> None:
+        super().__init__()
         self.transport = transport
         self.name = name
         self.fields = fields
@@ -53,10 +57,6 @@ class Activity(ABC):
         # The first ends the calls that obtain or keep work, and the second those that hand it over.
         self.work_calls = self.new_cancellation()
         self.handover_calls = self.new_cancellation()
-        # It is reentrant, so that a signal handler can close the client. Entering the condition instead is slower.
-        self._state_mutex = threading.RLock()
-        self._changed = threading.Condition(self._state_mutex)
-        self._listeners: set[Callable[[], object]] = set()
 
     @property
     def subject(self) -> str:
@@ -95,6 +95,14 @@ class Activity(ABC):
         """Raises RuntimeError if the process has run out of threads, or is exiting."""
         self._run_in_thread(self._serve, threads)
 
+    def begin_grace_period(self) -> None:
+        """Limits the wait of a failed program. Nested blocks and the exit hook share the first limit."""
+        self.grace_until = min(self.grace_until, now() + GRACE_PERIOD)
+
+    def is_overdue(self) -> bool:
+        """Whether its work has outlasted the grace period."""
+        return now() >= self.grace_until and self.is_working()
+
     def abandon(self) -> None:
         """Gives up the handover, because the closing client waits no longer."""
         self.is_given_up = True
@@ -107,35 +115,6 @@ class Activity(ABC):
 
     def new_cancellation(self) -> ProcessCancellation:
         return ProcessCancellation(self._pid)
-
-    def wait_for(self, condition: Callable[[], bool], timeout: float = math.inf) -> bool:
-        until = now() + timeout
-        # After a fork the mutex may be held by a thread that no longer exists, so look before taking it.
-        if condition():
-            return True
-        with self._state_mutex:
-            while not condition():
-                if now() >= until:
-                    return False
-                self._changed.wait(min(until - now(), self.next_check()))
-        return True
-
-    def next_check(self) -> float:
-        """Returns how long a reader may sleep before it must read the clock again."""
-        return CLOCK_CHECK_INTERVAL
-
-    def add_listener(self, listener: Callable[[], object]) -> None:
-        """Calls the listener after every change, on any thread, and possibly under the mutex."""
-        self._listeners.add(listener)
-
-    def remove_listener(self, listener: Callable[[], object]) -> None:
-        self._listeners.discard(listener)
-
-    def _notify(self) -> None:
-        with self._state_mutex:
-            self._changed.notify_all()
-        for listener in list(self._listeners):
-            listener()
 
     def _run_in_thread(self, calls: Callable[[], None], threads: ThreadCache) -> None:
         threads.run(lambda: self._run(calls), name=f"holdfast {self.name}")

@@ -11,11 +11,10 @@ from concurrent.futures import Future
 from datetime import date
 from typing import Any, Self, Unpack, overload
 
-from ._activity import Activity
 from ._blocks import AsyncBlock, AsyncLockBlock, awaited
 from ._cancellation import Cancellation
-from ._clock import Duration
-from ._closing import Wait
+from ._clock import Duration, now
+from ._closing import Closing, Wait
 from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError, logger
@@ -38,6 +37,7 @@ from ._request import QueueHandler, Request, logging_handler_failure
 from ._session import SessionRequest
 from ._tracking.leftover import BlockWork, Leftover
 from ._uninterrupted import anyio_shield
+from ._waitable import Waitable
 from ._worker import Worker, WorkRequest, current_work
 
 _ENDED_TASK = object()
@@ -187,6 +187,9 @@ class _AsyncLocker(BaseLocker):
             with _outlasting_threads(request, delegates_work=self._client._delegates_work), _cancel_on_stop(request):
                 yield lock
         except BaseException as error:
+            # After a failure, the end of `asyncio.run` cancels even an uninterrupted step, but not its subprocess.
+            if isinstance(error, asyncio.CancelledError) and now() >= request.grace_until:
+                request.forgo_release()
             await _finish(request, error)
             raise
         await _finish(request, None)
@@ -201,9 +204,14 @@ class AsyncSession(_AsyncLocker, BaseSession):
         """An event that is set when the work under all its locks must stop: it is lost, revoked or closing."""
         return AsyncLostEvent(self._session)
 
-    async def close(self, timeout: Duration | None = None) -> None:
+    async def close(self, timeout: Duration | None = None) -> list[str]:
         """Ends its waits, cancels its blocks, waits until they have ended, and then releases all its locks."""
         await _await_all(self._closing(timeout, caller=asyncio.current_task()).hand_over())
+        return self._session.held_locks()
+
+    async def wait_closed(self, timeout: Duration | None = None) -> bool:
+        """Returns True once closing has ended, or False after the timeout. See `Client.wait_closed`."""
+        return await _await(self._wait_closed(timeout, caller=asyncio.current_task()))
 
 
 class AsyncClient(_AsyncLocker, BaseClient):
@@ -214,9 +222,9 @@ class AsyncClient(_AsyncLocker, BaseClient):
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(self, *_: object) -> None:
+    async def __aexit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
         with anyio_shield():
-            await self.close()
+            await _close(self._closing(None, caller=asyncio.current_task(), error=error))
 
     def session(self, **options: Unpack[SessionOptions]) -> AsyncBlock[AsyncSession]:
         """Opens a session for the block, and closes it afterwards. Raises LockLost at the end if it was lost."""
@@ -344,21 +352,14 @@ class AsyncClient(_AsyncLocker, BaseClient):
         while change := await _in_thread(lambda: next(changes, None), cancellation):
             yield change[0]
 
-    async def close(self, timeout: Duration | None = None) -> None:
+    async def close(self, timeout: Duration | None = None) -> list[str]:
         """Lets scheduled runs finish, cancels all other work, and waits until it has ended. See `Client.close`."""
-        closing = self._closing(timeout, caller=asyncio.current_task())
-        if closing.is_inside_work():
-            closing.begin_in_background()
-            return
-        try:
-            try:
-                await _await_all(closing.drain())
-            except asyncio.CancelledError:
-                await _await_all(closing.end_drain())
-                raise
-            await _await_all(closing.hand_over())
-        finally:
-            closing.finish_in_background()
+        await _close(self._closing(timeout, caller=asyncio.current_task()))
+        return self._process.held_locks()
+
+    async def wait_closed(self, timeout: Duration | None = None) -> bool:
+        """Returns True once closing has ended, or False after the timeout. See `Client.wait_closed`."""
+        return await _await(self._wait_closed(timeout, caller=asyncio.current_task()))
 
     async def _open_session(self, request: SessionRequest) -> AsyncSession:
         try:
@@ -375,9 +376,12 @@ class AsyncClient(_AsyncLocker, BaseClient):
         session = await self._open_session(request)
         try:
             yield session
-        finally:
+        except BaseException as error:
             with anyio_shield():
-                await session.close()
+                await _await_all(session._closing(None, caller=asyncio.current_task(), error=error).hand_over())
+            raise
+        with anyio_shield():
+            await session.close()
         session._raise_loss()
 
 
@@ -421,6 +425,9 @@ class _WorkerTasks:
 
     async def _shut_down(self) -> None:
         self._worker.shut_down()
+        # The program has failed, and has already waited for this work.
+        if self._worker.is_overdue():
+            return
         try:
             await self._report_until_end()
         except asyncio.CancelledError:
@@ -537,10 +544,10 @@ def _outlasting_threads(request: Request, *, delegates_work: bool) -> Iterator[N
 
 
 class _Watch:
-    """Calls `look` on the event loop after each change of the activity, and whenever a lease may have run out."""
+    """Calls `look` on the event loop after each change of the subject, and whenever a lease may have run out."""
 
-    def __init__(self, activity: Activity, look: Callable[[], None]) -> None:
-        self._activity = activity
+    def __init__(self, subject: Waitable, look: Callable[[], None]) -> None:
+        self._subject = subject
         self._look = look
         self._loop = asyncio.get_running_loop()
         # It is None outside the `with` statement.
@@ -548,10 +555,10 @@ class _Watch:
 
     def __enter__(self) -> None:
         self._timer = self._loop.call_soon(self._tick)
-        self._activity.add_listener(self._wake)
+        self._subject.add_listener(self._wake)
 
     def __exit__(self, *_: object) -> None:
-        self._activity.remove_listener(self._wake)
+        self._subject.remove_listener(self._wake)
         if self._timer is not None:
             self._timer.cancel()
         self._timer = None
@@ -559,7 +566,7 @@ class _Watch:
     def _tick(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
-            self._timer = self._loop.call_later(self._activity.next_check(), self._tick)
+            self._timer = self._loop.call_later(self._subject.next_check(), self._tick)
             self._look()
 
     def _wake(self) -> None:
@@ -568,11 +575,11 @@ class _Watch:
             self._loop.call_soon_threadsafe(self._tick)
 
 
-async def _wait_for(activity: Activity, condition: Callable[[], bool], timeout: float = math.inf) -> bool:
+async def _wait_for(subject: Waitable, condition: Callable[[], bool], timeout: float = math.inf) -> bool:
     met = asyncio.Event()
     timer = None if timeout == math.inf else asyncio.get_running_loop().call_later(timeout, met.set)
     try:
-        with _Watch(activity, lambda: met.set() if condition() else None):
+        with _Watch(subject, lambda: met.set() if condition() else None):
             await met.wait()
     finally:
         if timer is not None:
@@ -580,9 +587,28 @@ async def _wait_for(activity: Activity, condition: Callable[[], bool], timeout: 
     return condition()
 
 
+async def _await(wait: Wait) -> bool:
+    return await _wait_for(wait.subject, wait.is_over, wait.timeout)
+
+
 async def _await_all(waits: Iterable[Wait]) -> None:
     for wait in waits:
-        await _wait_for(wait.activity, wait.is_over, wait.timeout)
+        await _await(wait)
+
+
+async def _close(closing: Closing) -> None:
+    if closing.may_block_work():
+        await _await_all(closing.close_in_background())
+        return
+    try:
+        try:
+            await _await_all(closing.drain())
+        except asyncio.CancelledError:
+            await _await_all(closing.end_drain())
+            raise
+        await _await_all(closing.hand_over())
+    finally:
+        closing.finish_in_background()
 
 
 async def _report_positions(request: Request, on_queued: QueueHandler) -> None:

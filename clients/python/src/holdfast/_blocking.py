@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import inspect
 import itertools
+import math
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import date
@@ -11,10 +12,11 @@ from typing import Any, Self, Unpack
 
 from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
 from ._clock import Duration
-from ._closing import block_on
+from ._closing import Closing, Wait, WorkerClosing, block_on
 from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError
+from ._failure import is_failure
 from ._inspection import LockInfo, LockSummary, lock_pages, read_call, read_lock
 from ._options import (
     HoldOptions,
@@ -85,29 +87,35 @@ class Running:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, kind: object, *_: object) -> None:
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+        if is_failure(error, is_closing=self._worker.is_stopping()):
+            closing = WorkerClosing(self._worker, caller=threading.current_thread(), error=error)
+            self._wait_for_handover(closing.hand_over())
+            return
         # An exception such as Ctrl-C is a shutdown, which says why it has to wait.
-        if kind is not None:
+        if error is not None:
             self._worker.shut_down()
         self.stop()
 
     def stop(self) -> None:
         """Lets a run in progress finish, or asks the work of all partitions to stop, and waits for the handover."""
         self._worker.stop()
-        if self._worker.depends_on(threading.current_thread()):
-            return
-        try:
-            self._worker.wait_for(self._worker.is_cleaned_up)
-        except BaseException:
-            if not self._worker.has_drained():
-                self._worker.close()
-            raise
+        if not self._worker.depends_on(threading.current_thread()):
+            self._wait_for_handover([Wait(self._worker, self._worker.is_cleaned_up, math.inf)])
 
     def wait(self, timeout: Duration | None = None) -> bool:
         """Returns True once it has stopped, or False after the timeout. Raises the error that ended it, if any."""
         if has_ended := self._worker.wait_for(self._worker.is_cleaned_up, wait_seconds(timeout)):
             self._worker.raise_failure()
         return has_ended
+
+    def _wait_for_handover(self, waits: Iterable[Wait]) -> None:
+        try:
+            block_on(waits)
+        except BaseException:
+            if not self._worker.has_drained():
+                self._worker.close()
+            raise
 
 
 class _Locker(BaseLocker):
@@ -234,13 +242,18 @@ class Session(_Locker, BaseSession):
         """An event that is set when the work under all its locks must stop: it is lost, revoked or closing."""
         return LostEvent(self._session)
 
-    def close(self, timeout: Duration | None = None) -> None:
+    def close(self, timeout: Duration | None = None) -> list[str]:
         """Ends its waits, asks its work to stop, waits until it has, and then releases all its locks.
 
         That includes the locks from `acquire`. If work outlasts `timeout`, the session is left to expire instead.
-        A call inside its own work returns at once, and the session closes in the background.
+        The result, and a call inside its own work, are as for `Client.close`.
         """
         block_on(self._closing(timeout, caller=threading.current_thread()).hand_over())
+        return self._session.held_locks()
+
+    def wait_closed(self, timeout: Duration | None = None) -> bool:
+        """Like `Client.wait_closed`. Closing the client closes the session too."""
+        return _wait_for(self._wait_closed(timeout, caller=threading.current_thread()))
 
 
 class Client(_Locker, BaseClient):
@@ -249,8 +262,8 @@ class Client(_Locker, BaseClient):
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+        _close(self._closing(None, caller=threading.current_thread(), error=error))
 
     def session(self, **options: Unpack[SessionOptions]) -> Block[Session]:
         """Opens a session for the block, and closes it afterwards. Raises LockLost at the end if it was lost."""
@@ -344,7 +357,7 @@ class Client(_Locker, BaseClient):
         """Yields the current leader and then each change. It outlasts outages, and ends when the client is closed."""
         return leaders(self._process.transport, name, self._cancellation())
 
-    def close(self, timeout: Duration | None = None) -> None:
+    def close(self, timeout: Duration | None = None) -> list[str]:
         """Lets scheduled runs finish, ends all waits, asks all other work to stop, and waits until it has.
 
         The locks are renewed until their work ends, however long that takes. `timeout` limits the drain of schedules
@@ -353,21 +366,20 @@ class Client(_Locker, BaseClient):
         It never releases a lock from `acquire`. It waits for that release for `timeout`, or else for the client's
         timeout, and then leaves the lock to expire.
 
-        A call inside work returns at once, and the client finishes closing in the background.
+        A call on the work's own thread returns at once, and one that has inherited the work's context waits for at most
+        15 seconds. The client then finishes closing in the background, which `wait_closed` waits for.
+
+        Returns the names of the locks that may still be held.
         """
-        closing = self._closing(timeout, caller=threading.current_thread())
-        if closing.is_inside_work():
-            closing.begin_in_background()
-            return
-        try:
-            try:
-                block_on(closing.drain())
-            except BaseException:
-                block_on(closing.end_drain())
-                raise
-            block_on(closing.hand_over())
-        finally:
-            closing.finish_in_background()
+        _close(self._closing(timeout, caller=threading.current_thread()))
+        return self._process.held_locks()
+
+    def wait_closed(self, timeout: Duration | None = None) -> bool:
+        """Returns True once closing has ended, or False after the timeout. It does not close the client.
+
+        Without a timeout, it raises RuntimeError on the thread of work, which would wait for itself.
+        """
+        return _wait_for(self._wait_closed(timeout, caller=threading.current_thread()))
 
     def _open_session(self, request: SessionRequest) -> Session:
         try:
@@ -384,8 +396,10 @@ class Client(_Locker, BaseClient):
         session = self._open_session(request)
         try:
             yield session
-        finally:
-            session.close()
+        except BaseException as error:
+            block_on(session._closing(None, caller=threading.current_thread(), error=error).hand_over())
+            raise
+        session.close()
         session._raise_loss()
 
     def _run_worker(
@@ -418,6 +432,25 @@ class Client(_Locker, BaseClient):
                 if self._process.state is ClientState.OPEN:
                     request.fail_unless_stopped(error)
                 raise
+
+
+def _close(closing: Closing) -> None:
+    if closing.may_block_work():
+        block_on(closing.close_in_background())
+        return
+    try:
+        try:
+            block_on(closing.drain())
+        except BaseException:
+            block_on(closing.end_drain())
+            raise
+        block_on(closing.hand_over())
+    finally:
+        closing.finish_in_background()
+
+
+def _wait_for(wait: Wait) -> bool:
+    return wait.subject.wait_for(wait.is_over, wait.timeout)
 
 
 def _check_blocking(work: object, on_error: ErrorHandler | None = None) -> None:

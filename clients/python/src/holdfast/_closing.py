@@ -6,32 +6,41 @@
     4. The work ends, however long that takes. Its locks are renewed meanwhile, and then released.
     5. The holders of manual locks get a limited time to release them. The remaining locks are left to expire.
 
+After a failure of the program, steps 2 and 4 delay the caller only for a grace period each.
+
 The steps are generators of waits, so that each interface can wait in its own way. They run in the calling thread,
-because an exit hook cannot start another. A call that cannot wait leaves them to a background thread.
+because an exit hook may be unable to start another. A call that cannot wait for the end leaves them to a background
+thread.
 """
 
 import asyncio
 import functools
-import itertools
 import math
 import threading
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Protocol
+from typing import Any, Protocol
 
 from ._activity import Activity
 from ._clock import CLOCK_CHECK_INTERVAL, now
 from ._errors import logger
+from ._failure import GRACE_PERIOD, is_failure, uncaught_exception
 from ._process import Process
-from ._request import Request
+from ._request import Request, held_locks
 from ._schedule import Scheduler
 from ._session import SessionRequest
 from ._states import ClientState
 from ._tracking.submissions import unrecorded_threads
+from ._waitable import Waitable
+from ._worker import Worker
 
 _REPORT_AFTER = 15.0
+# How long a call waits if it has inherited the context of work, which may be waiting for that call.
+_INHERITED_WAIT = 15.0
+# A failure is logged at once if closing has to wait for work, and otherwise only if the releases take this long.
+_SHOW_FAILURE_AFTER = 1.0
 _NAMES_MAX = 5
 
 # The blocks in which the current code runs. The tasks that a block starts inherit them, and the block may await those.
@@ -50,16 +59,16 @@ def _open_blocks() -> list[Request]:
 
 @dataclass(frozen=True)
 class Wait:
-    """The arguments for one call of `Activity.wait_for`, or of its asyncio counterpart."""
+    """The arguments for one call of `Waitable.wait_for`, or of its asyncio counterpart."""
 
-    activity: Activity
+    subject: Waitable
     is_over: Callable[[], bool]
     timeout: float
 
 
 def block_on(waits: Iterable[Wait]) -> None:
     for wait in waits:
-        wait.activity.wait_for(wait.is_over, wait.timeout)
+        wait.subject.wait_for(wait.is_over, wait.timeout)
 
 
 class _Scope(Protocol):
@@ -69,45 +78,117 @@ class _Scope(Protocol):
     def activities(self) -> Sequence[Activity]: ...
 
 
-class _BaseClosing:
-    """One call of `close` by a thread or task. `limit` is the call's timeout, and `timeout` is that of the client."""
+def _is_inside_work(scope: _Scope, caller: object) -> bool:
+    """Whether closing cannot end while this thread or task waits for it."""
+    return any(activity.depends_on(caller) for activity in scope.activities())
 
-    def __init__(self, scope: _Scope, *, caller: object, limit: float, timeout: float) -> None:
+
+def wait_until_closed(scope: Process | SessionRequest, *, caller: object, timeout: float) -> Wait:
+    if timeout == math.inf and _is_inside_work(scope, caller):
+        raise RuntimeError("wait_closed() would wait for the work that has called it: call it outside the work")
+    return Wait(scope, scope.is_closed, timeout)
+
+
+class _BaseClosing:
+    """One call of `close` by a thread or task.
+
+    `limit` is the call's timeout, and `timeout` is that of the client. `error` is the exception that has ended the
+    `with` block, if it is a failure.
+    """
+
+    def __init__(
+        self, scope: _Scope, *, caller: object, limit: float, timeout: float, error: BaseException | None
+    ) -> None:
         self._scope = scope
         self._limit = limit
-        self._timeout = timeout
-        self._report_at = now() + _REPORT_AFTER
+        self._has_failed = error is not None
+        self._timeout = min(timeout, GRACE_PERIOD) if self._has_failed else timeout
+        self._began_at = now()
+        self._unshown_error = error
+        self._is_inside_work = _is_inside_work(scope, caller)
         callers = [caller, *(block.holder for block in _open_blocks())]
-        # The activities that cannot end before this call has returned.
+        # The activities that may be unable to end before this call has returned.
         self._own = {each for each in scope.activities() if any(map(each.depends_on, callers))}
 
-    def is_inside_work(self) -> bool:
-        """Such a call must not wait at all, because any other work may need a lock or a mutex that its caller holds."""
+    def may_block_work(self) -> bool:
+        """Whether the caller is work, or has inherited the context of work, and so cannot wait without a limit."""
         return bool(self._own)
+
+    def _wait_briefly(self, scope: Process | SessionRequest) -> Iterator[Wait]:
+        """Waits for a close in the background, for as long as a caller may that `may_block_work`."""
+        # Any other work may need a lock or a mutex that the caller holds.
+        if self._is_inside_work:
+            return
+        limit = min(self._limit, _INHERITED_WAIT)
+        yield from self._wait(scope, scope.is_closed, self._began_at + limit)
+        if not scope.is_closed():
+            logger.warning(
+                "close() returns after %g s with %s still held, and closing continues. Its caller has inherited the "
+                "context of work, which may be waiting for it. Outside work, call wait_closed() before you exit",
+                limit,
+                _describe(scope.held_locks()),
+            )
+
+    def _announce_failure(self) -> None:
+        # An inner `with` block has already shown the failure to the work whose grace period it has begun.
+        if any(each.grace_until == math.inf and each.is_working() for each in self._scope.activities()):
+            self._show_error()
+
+    def _show_error(self) -> None:
+        error, self._unshown_error = self._unshown_error, None
+        if error is not None:
+            trace = None if isinstance(error, SystemExit) else error
+            logger.error("closing after a failure: %r", error, exc_info=trace)
+
+    def _begin_grace_period(self) -> None:
+        if self._has_failed:
+            for activity in self._scope.activities():
+                activity.begin_grace_period()
+
+    def _has_overdue_work(self) -> bool:
+        return any(activity.is_overdue() for activity in self._scope.activities())
+
+    def _wait_within_grace_period(self, is_pending: Callable[[Activity], bool]) -> Iterator[Wait]:
+        yield from self._wait_while(lambda activity: now() < activity.grace_until and is_pending(activity))
+
+    def _report_overdue_work(self) -> None:
+        logger.warning(
+            "the failure is raised although the work under %s has not stopped within %g s. "
+            "The client keeps renewing until that work returns, or the process ends",
+            _describe(held_locks(self._working_requests())),
+            GRACE_PERIOD,
+        )
 
     def _wait_while(self, is_pending: Callable[[Activity], bool], until: float = math.inf) -> Iterator[Wait]:
         def is_over(activity: Activity) -> bool:
             return activity.is_given_up or not is_pending(activity)
 
         for activity in self._scope.activities():
-            while not is_over(activity) and now() < until:
-                self._report_long_wait()
-                yield Wait(activity, functools.partial(is_over, activity), min(until - now(), CLOCK_CHECK_INTERVAL))
+            yield from self._wait(activity, functools.partial(is_over, activity), until)
+
+    def _wait(self, subject: Waitable, is_over: Callable[[], bool], until: float) -> Iterator[Wait]:
+        while not is_over() and now() < until:
+            if now() >= self._began_at + _SHOW_FAILURE_AFTER:
+                self._show_error()
+            self._report_long_wait()
+            yield Wait(subject, is_over, min(until - now(), CLOCK_CHECK_INTERVAL))
+
+    def _working_requests(self) -> list[Request]:
+        return [each for each in self._scope.activities() if isinstance(each, Request) and each.is_working()]
 
     def _is_other_work(self, activity: Activity) -> bool:
         return activity not in self._own and activity.is_working()
 
     def _report_long_wait(self) -> None:
-        if self._scope.has_reported_wait or now() < self._report_at:
+        if self._has_failed or self._scope.has_reported_wait or now() < self._began_at + _REPORT_AFTER:
             return
-        requests = [each for each in self._scope.activities() if isinstance(each, Request) and each.is_working()]
-        if requests:
+        if requests := self._working_requests():
             self._scope.has_reported_wait = True
             logger.warning(
                 "close() has waited %g s for the work under %s, and keeps renewing until that work returns. "
                 "Make the work stop when lock.lost is set, or pass timeout to close()",
                 _REPORT_AFTER,
-                _describe(requests),
+                _describe(request.name for request in requests),
             )
 
     def _abandon_other_work(self) -> None:
@@ -121,27 +202,58 @@ class _BaseClosing:
             activity.abandon()
 
 
+class WorkerClosing(_BaseClosing):
+    """Steps 1, 2 and 4 for a worker whose `with` block has failed. The worker's own thread hands over afterwards."""
+
+    def __init__(self, worker: Worker[Any], *, caller: object, error: BaseException | None) -> None:
+        super().__init__(worker, caller=caller, limit=math.inf, timeout=worker.timeout, error=error)
+        self._worker = worker
+
+    def hand_over(self) -> Iterator[Wait]:
+        worker = self._worker
+        self._announce_failure()
+        if isinstance(worker, Scheduler):
+            worker.limit_drain_after_failure()
+        worker.shut_down()
+        if self._is_inside_work:
+            return
+        yield from self._wait(worker, worker.has_drained, math.inf)
+        self._begin_grace_period()
+        yield from self._wait(worker, worker.is_cleaned_up, worker.grace_until)
+        if self._has_overdue_work():
+            self._report_overdue_work()
+
+
 class SessionClosing(_BaseClosing):
     """Steps 3 and 4 for one session. The session's own thread closes it afterwards, even if the caller has left."""
 
-    def __init__(self, session: SessionRequest, *, caller: object, limit: float) -> None:
-        super().__init__(session, caller=caller, limit=limit, timeout=session.timeout)
+    def __init__(self, session: SessionRequest, *, caller: object, limit: float, error: BaseException | None) -> None:
+        failure = error if is_failure(error, is_closing=session.is_closing) else None
+        super().__init__(session, caller=caller, limit=limit, timeout=session.timeout, error=failure)
         self._session = session
 
     def hand_over(self) -> Iterator[Wait]:
         session = self._session
         if session.is_inherited():
             return
+        self._announce_failure()
         session.close_with_locks()
-        if self.is_inside_work():
+        self._begin_grace_period()
+        if self.may_block_work():
+            yield from self._wait_briefly(session)
             return
-        grace_until = now() + min(self._limit, self._timeout)
+        lost_work_until = now() + min(self._limit, self._timeout)
+        if self._has_failed:
+            yield from self._wait_within_grace_period(self._is_other_work)
+            if self._has_overdue_work():
+                self._report_overdue_work()
+                return
         yield from self._wait_while(self._is_other_work, now() + self._limit)
         self._abandon_other_work()
         if session.loss is None:
             # A block that has lost its lock keeps the session's other locks from being released.
-            yield from self._wait_while(_is_in_block, grace_until)
-        yield Wait(session, session.has_release_result, session.release_timeout())
+            yield from self._wait_while(_is_in_block, lost_work_until)
+        yield from self._wait(session, session.has_release_result, now() + session.release_timeout())
         if session.is_alive():
             session.abandon()
 
@@ -149,16 +261,21 @@ class SessionClosing(_BaseClosing):
 class Closing(_BaseClosing):
     """All steps, for a client."""
 
-    def __init__(self, process: Process, *, caller: object, limit: float, timeout: float) -> None:
-        super().__init__(process, caller=caller, limit=limit, timeout=timeout)
+    def __init__(
+        self, process: Process, *, caller: object, limit: float, timeout: float, error: BaseException | None
+    ) -> None:
+        failure = error if is_failure(error, is_closing=process.state is not ClientState.OPEN) else None
+        super().__init__(process, caller=caller, limit=limit, timeout=timeout, error=failure)
         self._process = process
 
-    def begin_in_background(self) -> None:
+    def close_in_background(self) -> Iterator[Wait]:
+        """All steps, for a caller that `may_block_work`."""
         self._begin_drain()
         if not any(map(_is_draining, self._process.activities())):
-            self._process.stop()
-        # The process must not exit under the other work, as it would not if the caller had waited.
-        self._start_thread(daemon=False)
+            self._stop_work()
+        if _start_thread(self._complete, daemon=True):
+            _start_thread(self._keep_process_alive, daemon=False)
+        yield from self._wait_briefly(self._process)
 
     def drain(self) -> Iterator[Wait]:
         """Steps 1 and 2."""
@@ -167,12 +284,45 @@ class Closing(_BaseClosing):
 
     def end_drain(self) -> Iterator[Wait]:
         """Interrupts the runs after an exception in the drain, and gives them a limited time to hand over."""
-        self._process.stop()
+        self._stop_work()
         yield from self._wait_while(_is_handing_over, now() + min(self._limit, self._timeout))
 
     def hand_over(self) -> Iterator[Wait]:
-        """Steps 3 to 5."""
+        """Steps 3 to 5. After a failure, it returns early if work outlasts its grace period."""
+        self._stop_work()
+        if self._has_failed:
+            yield from self._wait_within_grace_period(self._is_other_work)
+            if self._has_overdue_work():
+                yield from self._wait_within_grace_period(lambda each: _is_handing_over(each) and not each.is_overdue())
+                self._report_overdue_work()
+                return
+        yield from self._release_after_work()
+
+    def finish_in_background(self) -> None:
+        """Continues a call that has returned early. The work keeps its locks for as long as the process lives."""
+        if not self._process.is_closed():
+            _start_thread(self._complete, daemon=True)
+
+    def _complete(self) -> None:
+        block_on(self.drain())
+        self._stop_work()
+        block_on(self._release_after_work())
+
+    def _keep_process_alive(self) -> None:
+        """Delays the exit as a waiting caller would have. After a failure, the limits of a failure apply instead."""
+        process = self._process
+        while not process.wait_for(process.is_closed, CLOCK_CHECK_INTERVAL):
+            working = self._working_requests()
+            is_overdue = bool(working) and all(request.is_overdue() for request in working)
+            if is_overdue or is_failure(uncaught_exception(), is_closing=True):
+                return
+
+    def _stop_work(self) -> None:
         self._process.stop()
+        self._begin_grace_period()
+
+    def _release_after_work(self) -> Iterator[Wait]:
+        """Steps 4 and 5."""
         until = now() + self._limit
         manual_until = now() + self._timeout if self._limit == math.inf else until
         yield from self._wait_while(self._is_other_work, until)
@@ -186,33 +336,23 @@ class Closing(_BaseClosing):
         yield from self._wait_while(_is_handing_over, min(until, now() + self._timeout))
         self._end()
 
-    def finish_in_background(self) -> None:
-        """Continues a call that an exception has ended. The work keeps its locks for as long as the process lives."""
-        if self._process.state is not ClientState.CLOSED:
-            self._start_thread(daemon=True)
-
     def _begin_drain(self) -> None:
+        self._announce_failure()
         self._process.advance(ClientState.DRAINING)
         for activity in self._process.activities():
-            if isinstance(activity, Scheduler) and activity not in self._own:
-                activity.set_default_drain(self._limit)
+            if isinstance(activity, Scheduler) and self._has_failed:
+                activity.limit_drain_after_failure()
+            elif isinstance(activity, Scheduler) and activity not in self._own:
+                activity.set_default_drain(self._limit, source="timeout")
             if activity.is_continuous:
                 activity.shut_down()
-
-    def _start_thread(self, *, daemon: bool) -> None:
-        waits = itertools.chain(self.drain(), self.hand_over())
-        try:
-            with unrecorded_threads():
-                threading.Thread(target=block_on, args=(waits,), name="holdfast close", daemon=daemon).start()
-        except RuntimeError as error:
-            logger.warning("the client does not finish closing, because it cannot start a thread: %s", error)
 
     def _abandon_manual_locks(self) -> None:
         locks = list(filter(_is_manual_lock, self._process.activities()))
         if locks:
             logger.warning(
                 "close() leaves %s to expire, because %s. Release each lock before or while the client closes",
-                _describe(locks),
+                _describe(lock.name for lock in locks),
                 "its holder did not release it" if len(locks) == 1 else "their holders did not release them",
             )
         for lock in locks:
@@ -223,8 +363,18 @@ class Closing(_BaseClosing):
             if _is_handing_over(activity):
                 logger.warning("the client closed without releasing %s, which expires after its TTL", activity.subject)
             activity.abandon()
-        self._process.advance(ClientState.CLOSED)
         self._process.transport.router.close()
+        self._process.advance(ClientState.CLOSED)
+
+
+def _start_thread(target: Callable[[], None], *, daemon: bool) -> bool:
+    try:
+        with unrecorded_threads():
+            threading.Thread(target=target, name="holdfast close", daemon=daemon).start()
+    except RuntimeError as error:
+        logger.warning("the client may not finish closing, because it cannot start a thread: %s", error)
+        return False
+    return True
 
 
 def _is_draining(activity: Activity) -> bool:
@@ -253,7 +403,7 @@ def _is_handing_over(activity: Activity) -> bool:
     return not (activity.is_cleaned_up() or activity.is_given_up or _is_manual_lock(activity))
 
 
-def _describe(activities: Iterable[Activity]) -> str:
-    names = sorted({activity.name for activity in activities})
+def _describe(locks: Iterable[str]) -> str:
+    names = sorted(set(locks))
     more = f" and {len(names) - _NAMES_MAX} more" if len(names) > _NAMES_MAX else ""
-    return ", ".join(f"lock {name!r}" for name in names[:_NAMES_MAX]) + more
+    return ", ".join(f"lock {name!r}" for name in names[:_NAMES_MAX]) + more or "no lock"

@@ -12,7 +12,7 @@ from typing import Any, Literal
 from ._blocks import decorated_locks
 from ._cancellation import Cancellation
 from ._clock import Duration, now, seconds
-from ._closing import Closing, SessionClosing, enter_block
+from ._closing import Closing, SessionClosing, Wait, enter_block, wait_until_closed
 from ._credential_reader import CredentialReader
 from ._errors import HoldfastError, LockLost, logger
 from ._files import FilePath
@@ -227,8 +227,11 @@ class BaseClient(BaseLocker):
     def _reader(self, cancellation: Cancellation) -> Reader:
         return lambda call: self._call(call, cancellation)
 
-    def _closing(self, timeout: Duration | None, *, caller: object) -> Closing:
-        return Closing(self._process, caller=caller, limit=_closing_limit(timeout), timeout=self._timeout)
+    def _closing(self, timeout: Duration | None, *, caller: object, error: BaseException | None = None) -> Closing:
+        return Closing(self._process, caller=caller, limit=_closing_limit(timeout), timeout=self._timeout, error=error)
+
+    def _wait_closed(self, timeout: Duration | None, *, caller: object) -> Wait:
+        return wait_until_closed(self._process, caller=caller, timeout=_closing_limit(timeout))
 
 
 class BaseSession(BaseLocker):
@@ -256,8 +259,13 @@ class BaseSession(BaseLocker):
     def _new_request(self, name: str, fields: Json, wait: float) -> Request:
         return MemberRequest(self._session, name, fields, wait=wait)
 
-    def _closing(self, timeout: Duration | None, *, caller: object) -> SessionClosing:
-        return SessionClosing(self._session, caller=caller, limit=_closing_limit(timeout))
+    def _closing(
+        self, timeout: Duration | None, *, caller: object, error: BaseException | None = None
+    ) -> SessionClosing:
+        return SessionClosing(self._session, caller=caller, limit=_closing_limit(timeout), error=error)
+
+    def _wait_closed(self, timeout: Duration | None, *, caller: object) -> Wait:
+        return wait_until_closed(self._session, caller=caller, timeout=_closing_limit(timeout))
 
     def _raise_loss(self) -> None:
         if self._session.loss is not None:

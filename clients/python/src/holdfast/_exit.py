@@ -2,15 +2,17 @@
 
 By then only daemon threads are left. They keep running until the hook returns, which first lets scheduled runs drain.
 Other locks are released only if their work stops in time. Work that does not ends with the process, before its lease.
+After an uncaught exception, the drain has a limit, and the work gets the grace period to stop.
 """
 
 import asyncio
 import atexit
 import threading
 
-from ._activity import open_activities
+from ._activity import Activity, open_activities
 from ._clock import now
 from ._errors import ClientClosed, logger
+from ._failure import is_failure, uncaught_exception
 from ._request import Request
 from ._schedule import Scheduler
 from ._worker import close_all
@@ -26,22 +28,25 @@ def is_too_late() -> bool:
 
 @atexit.register
 def _on_exit() -> None:
+    has_failed = is_failure(uncaught_exception(), is_closing=False)
     try:
-        _drain()
+        _drain(has_failed=has_failed)
     finally:
-        _hand_over()
+        _hand_over(has_failed=has_failed)
 
 
-def _drain() -> None:
+def _drain(*, has_failed: bool) -> None:
     activities = [each for each in open_activities() if each.is_continuous]
     for activity in activities:
+        if has_failed and isinstance(activity, Scheduler):
+            activity.limit_drain_after_failure()
         activity.shut_down()
     for activity in activities:
         if isinstance(activity, Scheduler) and (run := activity.run_in_progress()) is not None and _can_end(run):
             activity.wait_for(activity.has_drained)
 
 
-def _hand_over() -> None:
+def _hand_over(*, has_failed: bool) -> None:
     global _exiting_thread
     activities = [each for each in open_activities() if not isinstance(each, Request) or _can_end(each)]
     if not activities:
@@ -50,11 +55,21 @@ def _hand_over() -> None:
     report = threading.excepthook
     threading.excepthook = lambda failure: None if failure.exc_type is ClientClosed else report(failure)
     close_all(activities)
+    if has_failed:
+        _wait_for_work(activities)
     until = now() + _GRACE
     for activity in activities:
-        is_cleaned_up = activity.wait_for(activity.is_cleaned_up, until - now())
+        is_cleaned_up = activity.wait_for(activity.is_cleaned_up, 0 if activity.is_overdue() else until - now())
         if not is_cleaned_up and isinstance(activity, Request) and activity.is_taken:
             logger.warning("the process exits without releasing lock %r, which expires after its TTL", activity.name)
+
+
+def _wait_for_work(activities: list[Activity]) -> None:
+    for activity in activities:
+        activity.begin_grace_period()
+    for request in activities:
+        if isinstance(request, Request):
+            request.wait_for(request.has_work_stopped, request.grace_until - now())
 
 
 def _can_end(request: Request) -> bool:

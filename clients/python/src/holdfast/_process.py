@@ -9,16 +9,18 @@ from ._activity import Activity
 from ._cancellation import Cancellation
 from ._errors import ClientClosed
 from ._exit import is_too_late
-from ._request import Request
+from ._request import Request, held_locks
 from ._schedule import Scheduler
 from ._states import ClientState
 from ._thread_cache import ThreadCache
 from ._transport import Transport
+from ._waitable import Waitable
 from ._worker import close_all
 
 
-class Process:
+class Process(Waitable):
     def __init__(self, transport: Transport, threads: ThreadCache, state: ClientState) -> None:
+        super().__init__()
         self.transport = transport
         self.state = state
         self.default_owner = f"{socket.gethostname()}:{os.getpid()}"
@@ -33,10 +35,19 @@ class Process:
         )
         self._latest_schedulers: weakref.WeakValueDictionary[str, Scheduler] = weakref.WeakValueDictionary()
         self._cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
+        # The requests that were open at any step of closing.
+        self._closed_requests: set[Request] = set()
 
     def activities(self) -> list[Activity]:
         with self._mutex:
             return list(self._activities)
+
+    def is_closed(self) -> bool:
+        return self.state is ClientState.CLOSED
+
+    def held_locks(self) -> list[str]:
+        """Returns the names of the locks that closing has not released."""
+        return held_locks(self._closed_requests.copy())
 
     def blocks_of(self, holder: object) -> list[Request]:
         """Returns the requests of the open blocks of a thread or task."""
@@ -77,11 +88,15 @@ class Process:
         """Enters the state, unless another call of `close` is already beyond it."""
         with self._mutex:
             self.state = max(self.state, state)
+        self._closed_requests |= {
+            each for each in self.activities() if isinstance(each, Request) and not each.is_cleaned_up()
+        }
+        self._notify()
 
     def stop(self) -> None:
         """Ends all calls and waits, and asks all work to stop."""
+        self.advance(ClientState.STOPPING)
         with self._mutex:
-            self.advance(ClientState.STOPPING)
             cancellations = list(self._cancellations)
         for cancellation in cancellations:
             cancellation.cancel()

@@ -167,9 +167,9 @@ class LockProtocol(LeaseProtocol):
     def _hand_over(self) -> None:
         """Releases whatever is left of the grant, once its work has ended."""
         request = self._request
-        if request.is_abandoned:
-            return
         if (loss := request.loss) is not None:
+            if request.is_abandoned:
+                return
             logger.warning("%s", loss.detail)
             if loss.ended_by not in (None, "revoked") and len(request.names) == 1:
                 return
@@ -197,12 +197,14 @@ class LockProtocol(LeaseProtocol):
                 raise LockLost("it had already ended", stale[0])
         except LockLost as loss:
             request.failure = None
+            request.is_released = True
             # A lease that ran out while its release was on the way has protected all the work.
             has_run_out = now() >= self._lease.deadline and loss.ended_by in ("expired", "max_hold", None)
             if request.is_run or not has_run_out:
                 request.lose(loss)
             return
         request.failure = None
+        request.is_released = True
         releases = body["released"] if "locks" in request.grant else [body]
         if any(each.get("repeated") for each in releases) and call.sent == 1:
             request.lose(LockLost("another client released it", {"endedBy": "released"}))
@@ -217,9 +219,8 @@ class LockProtocol(LeaseProtocol):
             if request.handover_calls.is_canceled or now() >= until:
                 return
             request.work_calls.sleep(background_interval())
-        if not self._outlast_leftover(lambda: now() < until):
-            return
-        self._send_lost_release()
+        if self._outlast_leftover(lambda: now() < until) and not request.is_abandoned:
+            self._send_lost_release()
 
     def _release_call(self) -> Call:
         return self._token_call("release", self._request.grant, self._request.outcome)

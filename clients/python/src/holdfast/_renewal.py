@@ -120,6 +120,7 @@ class LeaseProtocol(ABC):
         for duration in _LOST_RELEASE_GRACE, _RELEASE_RETRY:
             try:
                 self._transport.call(self._release_call(), until=now() + duration, cancellation=request.handover_calls)
+                request.is_released = True
                 return
             except HoldfastError as error:
                 logger.debug("the lost %s was not released: %s", request.subject, error)

@@ -14,7 +14,7 @@ import contextlib
 import copy
 import math
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from datetime import datetime
 
@@ -70,6 +70,11 @@ def open_requests() -> list[Request]:
     return [activity for activity in open_activities() if isinstance(activity, Request)]
 
 
+def held_locks(requests: Iterable[Request]) -> list[str]:
+    """Returns the names of the locks that the requests may still hold, in order."""
+    return sorted({name for request in requests if request.may_be_held() for name in request.names})
+
+
 class Request(Activity):
     # What a worker requested the lock for.
     partition: int | str | None = None
@@ -111,6 +116,8 @@ class Request(Activity):
         self.lease = lease or Lease(fields)
         # Whether a node has ended the wait, and no attempt is still in flight. The withdrawal is then a precaution.
         self.is_wait_settled = False
+        # Whether a node has confirmed the end of the grant.
+        self.is_released = False
 
         # The two reasons to stop the work. Neither is ever taken back.
         self.loss: LockLost | None = None
@@ -138,6 +145,10 @@ class Request(Activity):
     def needs_lease(self) -> bool:
         """Whether the caller, or work that has outlived its block, may still rely on the lock."""
         return not self.has_caller_left() or self.own_work.is_running()
+
+    def may_be_held(self) -> bool:
+        """Whether the lock is in use, on its way back, or left to expire."""
+        return self.is_taken and not self.is_released and (self.is_abandoned or self._is_valid())
 
     def tokens(self) -> dict[str, int]:
         """Returns the token of each granted lock."""
@@ -334,6 +345,9 @@ class Request(Activity):
     def is_working(self) -> bool:
         return (self.is_in_block() or self.own_work.is_running()) and self._is_valid()
 
+    def has_work_stopped(self) -> bool:
+        return not self.is_working()
+
     def is_held_manually(self) -> bool:
         """Whether the lock is from `acquire`. Only its holder knows when the work under it has ended."""
         return self.caller_state is CallerState.WORKING and self.holder is None and self._is_valid()
@@ -354,6 +368,12 @@ class Request(Activity):
             # Beyond the deadline, only the outcome of a run is worth delaying an exit.
             return not self.is_run and now() >= self.lease.deadline
         return self.protocol_state in (ProtocolState.NEW, ProtocolState.RETRYING_LOST, ProtocolState.ENDED)
+
+    def forgo_release(self) -> None:
+        """Leaves the lock to expire. Unlike `abandon`, it keeps renewing for the threads that the block has left."""
+        if self.may_be_held() and not self.is_abandoned:
+            logger.warning("lock %r is left to expire, because its work was canceled before it had stopped", self.name)
+        self.is_abandoned = True
 
     def abandon(self) -> None:
         if self.needs_lease():

@@ -13,7 +13,7 @@ from ._activity import Activity
 from ._clock import now
 from ._errors import LockLost, SessionEnded, logger
 from ._lease import MemberLease
-from ._request import Request
+from ._request import Request, held_locks
 from ._session_protocol import MemberProtocol, MultiLockMemberProtocol, SessionProtocol
 from ._states import CallerState, ProtocolState
 from ._thread_cache import ThreadCache
@@ -32,6 +32,8 @@ class SessionRequest(Request):
         self._members: set[MemberRequest] = set()
         # The members that keep a closing session open.
         self._dependents: set[MemberRequest] = set()
+        # The members at the time when it was closed.
+        self._closed_members: set[MemberRequest] = set()
         # The members whose grants the cluster should have, by token.
         self._holders: dict[int, MemberRequest] = {}
         # The grants that the latest renewal has listed as taken from the session, by token.
@@ -140,6 +142,7 @@ class SessionRequest(Request):
     def close(self) -> None:
         """Ends the waits, and asks all work to stop. The session is renewed for as long as a member relies on it."""
         super().close()
+        self._closed_members.update(self.activities())
         for member in self.activities():
             member.close()
             if self.releases_manual_locks and member.is_manual():
@@ -150,6 +153,18 @@ class SessionRequest(Request):
         """Like `close`, but manual locks end with the session instead of keeping it open."""
         self.releases_manual_locks = True
         self.close()
+
+    def is_closed(self) -> bool:
+        """Whether closing has ended. A release that has failed may still be retried."""
+        final_states = (ProtocolState.RETRYING_RELEASE, ProtocolState.RETRYING_LOST, ProtocolState.ENDED)
+        return self.is_inherited() or (self.is_closing and self.protocol_state in final_states)
+
+    def held_locks(self) -> list[str]:
+        """Returns the names of the locks that closing has not released."""
+        return held_locks(self._closed_members.copy())
+
+    def is_overdue(self) -> bool:
+        return any(member.is_overdue() for member in self.activities())
 
     def is_held_manually(self) -> bool:
         return False
@@ -253,6 +268,13 @@ class MemberRequest(Request):
         name = next((name for name, own in self.tokens().items() if own == token), self.name)
         self.lose(LockLost(loss.detail, {"lock": name} | loss.details))
         logger.warning("lock %r is lost: %s", name, loss.detail)
+
+    def may_be_held(self) -> bool:
+        return super().may_be_held() and not self.session.is_released
+
+    def forgo_release(self) -> None:
+        super().forgo_release()
+        self.session.is_abandoned = True
 
     def is_manual(self) -> bool:
         return self.caller_state is CallerState.WORKING and self.holder is None

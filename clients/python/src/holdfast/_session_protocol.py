@@ -124,6 +124,7 @@ class SessionProtocol(LeaseProtocol):
             with contextlib.suppress(LockLost):
                 self._send_release(self._release_call())
             session.failure = None
+            session.is_released = True
             logger.debug("closed %s", session.subject)
             return
         session.advance(ProtocolState.RELEASING_LOST)
@@ -133,7 +134,8 @@ class SessionProtocol(LeaseProtocol):
                 if session.handover_calls.is_canceled or now() >= until:
                     return
                 session.handover_calls.sleep(_WORK_CHECK_INTERVAL)
-        self._send_lost_release()
+        if not session.is_abandoned:
+            self._send_lost_release()
 
     def _release_call(self) -> Call:
         return closing_call(self._session.id, self._session.cluster)
@@ -158,7 +160,7 @@ class MemberProtocol(LockProtocol):
             request.advance(ProtocolState.WITHDRAWING)
             self._withdraw()
             return
-        if request.is_abandoned:
+        if request.is_abandoned and request.loss is not None:
             return
         self._outlast_block()
         if request.is_abandoned or not self._session.is_alive():
@@ -171,6 +173,7 @@ class MemberProtocol(LockProtocol):
             self._withdraw()
             if not self._may_exist:
                 request.failure = None
+                request.is_released = True
 
     def _accept(self, response: Response, until: float) -> None:
         # A renewal lists a taken grant only until the deadline that the grant had.

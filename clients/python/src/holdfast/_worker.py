@@ -68,6 +68,8 @@ class Worker[RequestT: WorkRequest](Activity):
     reporter: object = None
     # Whether the application waits for `has_start_result`. An asyncio worker often runs in a task that is not awaited.
     is_start_awaited = False
+    # Whether the end of its `with` block has said which work it waits for.
+    has_reported_wait = False
 
     def __init__(self, transport: Transport, name: str, fields: Json, *, timeout: float) -> None:
         super().__init__(transport, name, fields, timeout=timeout)
@@ -85,6 +87,10 @@ class Worker[RequestT: WorkRequest](Activity):
         self._requests: list[RequestT] = []
 
     # The caller's side.
+
+    def activities(self) -> list[Activity]:
+        """Returns the worker and the requests for its work."""
+        return [self, *self._requests]
 
     def has_start_result(self) -> bool:
         """Whether a node has accepted the worker, or there has been an error."""
