@@ -6,7 +6,7 @@ import contextvars
 import inspect
 import math
 import threading
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Iterator
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
 from datetime import date
 from typing import Any, Self, Unpack, overload
@@ -78,8 +78,12 @@ class AsyncLock(BaseLock):
 
     async def release(self) -> None:
         """Releases the lock. Raises LockLost if it was lost before, and Unavailable if no node confirms the release."""
-        self._request.withhold_outcome()
-        await _finish(self._request, None)
+        try:
+            self._request.withhold_outcome()
+            await _finish(self._request, None)
+        except BaseException as error:
+            self._request.ensure_finished(error)
+            raise
         self._request.conclude(must_confirm=True)
 
 
@@ -153,7 +157,7 @@ class _AsyncLocker(BaseLocker):
         while True:
             request = self._campaign_request(name, fields, on_queued, delay=campaign.delay)
             try:
-                async with self._hold(request) as lock:
+                async with self._block(request) as lock:
                     await _execute(work, lock)
                 return
             except Exception as error:
@@ -166,10 +170,14 @@ class _AsyncLocker(BaseLocker):
 
     async def _acquire(self, request: Request) -> AsyncLock:
         try:
-            self._client._process.start(request)
-            return await self._take(request)
+            try:
+                self._client._process.start(request)
+                return await self._take(request)
+            except BaseException as error:
+                await _finish(request, error)
+                raise
         except BaseException as error:
-            await _finish(request, error)
+            request.ensure_finished(error)
             raise
 
     async def _take(self, request: Request) -> AsyncLock:
@@ -179,20 +187,26 @@ class _AsyncLocker(BaseLocker):
         request.take()
         return AsyncLock(self._client, request)
 
-    @contextlib.asynccontextmanager
-    async def _hold(self, request: Request) -> AsyncIterator[AsyncLock]:
+    def _block(self, request: Request) -> AsyncBlock[AsyncLock]:
+        return AsyncBlock(lambda: self._hold(request))
+
+    async def _hold(self, request: Request) -> AsyncGenerator[AsyncLock]:
         try:
-            self._client._start_block(request, holder=asyncio.current_task())
-            lock = await self._take(request)
-            with _outlasting_threads(request, delegates_work=self._client._delegates_work), _cancel_on_stop(request):
-                yield lock
+            try:
+                self._client._start_block(request, holder=asyncio.current_task())
+                lock = await self._take(request)
+                with _outlasting_threads(request, delegates_work=self._client._delegates_work), _cancel_on_stop(request):
+                    yield lock
+            except BaseException as error:
+                # After a failure, the end of `asyncio.run` cancels even an uninterrupted step, but not its subprocess.
+                if isinstance(error, asyncio.CancelledError) and now() >= request.grace_until:
+                    request.forgo_release()
+                await _finish(request, error)
+                raise
+            await _finish(request, None)
         except BaseException as error:
-            # After a failure, the end of `asyncio.run` cancels even an uninterrupted step, but not its subprocess.
-            if isinstance(error, asyncio.CancelledError) and now() >= request.grace_until:
-                request.forgo_release()
-            await _finish(request, error)
+            request.ensure_finished(error)
             raise
-        await _finish(request, None)
         request.conclude(must_confirm=False)
 
 
@@ -281,7 +295,7 @@ class AsyncClient(_AsyncLocker, BaseClient):
         check_work(work)
         request = self._request(job, run_fields(run, options), wait, on_queued)
         try:
-            async with self._hold(request) as lock:
+            async with self._block(request) as lock:
                 return OnceResult(ran=True, result=await _execute(work, lock), owner=request.fields["owner"])
         except HoldfastError as error:
             return done_elsewhere(request, error)
@@ -371,17 +385,21 @@ class AsyncClient(_AsyncLocker, BaseClient):
             request.close()
             raise
 
-    @contextlib.asynccontextmanager
-    async def _hold_session(self, request: SessionRequest) -> AsyncIterator[AsyncSession]:
-        session = await self._open_session(request)
+    async def _hold_session(self, request: SessionRequest) -> AsyncGenerator[AsyncSession]:
         try:
-            yield session
-        except BaseException as error:
+            session = await self._open_session(request)
+            try:
+                yield session
+            except BaseException as error:
+                with anyio_shield():
+                    await _await_all(session._closing(None, caller=asyncio.current_task(), error=error).hand_over())
+                raise
             with anyio_shield():
-                await _await_all(session._closing(None, caller=asyncio.current_task(), error=error).hand_over())
+                await session.close()
+        except BaseException:
+            # A signal handler may have raised before closing had begun.
+            request.close_with_locks()
             raise
-        with anyio_shield():
-            await session.close()
         session._raise_loss()
 
 
@@ -464,7 +482,7 @@ class _WorkerTasks:
     async def _hold_and_work(self, request: WorkRequest) -> None:
         current_work.set(request)
         try:
-            async with self._client._hold(request) as lock:
+            async with self._client._block(request) as lock:
                 await self._call_work(request, lock)
         except ClientClosed:
             # The end of `asyncio.run` would log it as unhandled.

@@ -1,7 +1,6 @@
 """The blocking interface. Its methods wait in the calling thread, and a lost lock sets an event."""
 
 import asyncio
-import contextlib
 import inspect
 import itertools
 import math
@@ -73,8 +72,12 @@ class Lock(BaseLock):
 
         Call `mark_done` before releasing a run. Otherwise the cluster gives the run up, and this raises RuntimeError.
         """
-        self._request.withhold_outcome()
-        _finish(self._request, None)
+        try:
+            self._request.withhold_outcome()
+            _finish(self._request, None)
+        except BaseException as error:
+            self._request.ensure_finished(error)
+            raise
         self._request.conclude(must_confirm=True)
 
 
@@ -198,7 +201,7 @@ class _Locker(BaseLocker):
         while True:
             request = self._campaign_request(name, fields, on_queued, delay=campaign.delay)
             try:
-                with self._hold(request) as lock:
+                with self._block(request) as lock:
                     completed(work(lock))
                 return
             except Exception as error:
@@ -209,10 +212,14 @@ class _Locker(BaseLocker):
 
     def _acquire(self, request: Request) -> Lock:
         try:
-            self._client._process.start(request)
-            return self._take(request)
+            try:
+                self._client._process.start(request)
+                return self._take(request)
+            except BaseException as error:
+                _finish(request, error)
+                raise
         except BaseException as error:
-            _finish(request, error)
+            request.ensure_finished(error)
             raise
 
     def _take(self, request: Request) -> Lock:
@@ -222,15 +229,21 @@ class _Locker(BaseLocker):
         request.take()
         return Lock(self._client, request)
 
-    @contextlib.contextmanager
-    def _hold(self, request: Request) -> Iterator[Lock]:
+    def _block(self, request: Request) -> Block[Lock]:
+        return Block(lambda: self._hold(request))
+
+    def _hold(self, request: Request) -> Generator[Lock]:
         try:
-            self._client._start_block(request, holder=threading.current_thread())
-            yield self._take(request)
+            try:
+                self._client._start_block(request, holder=threading.current_thread())
+                yield self._take(request)
+            except BaseException as error:
+                _finish(request, error)
+                raise
+            _finish(request, None)
         except BaseException as error:
-            _finish(request, error)
+            request.ensure_finished(error)
             raise
-        _finish(request, None)
         request.conclude(must_confirm=False)
 
 
@@ -296,7 +309,7 @@ class Client(_Locker, BaseClient):
         _check_blocking(work)
         request = self._request(job, run_fields(run, options), wait, on_queued)
         try:
-            with self._hold(request) as lock:
+            with self._block(request) as lock:
                 return OnceResult(ran=True, result=completed(work(lock)), owner=request.fields["owner"])
         except HoldfastError as error:
             return done_elsewhere(request, error)
@@ -391,15 +404,19 @@ class Client(_Locker, BaseClient):
             request.close()
             raise
 
-    @contextlib.contextmanager
-    def _hold_session(self, request: SessionRequest) -> Iterator[Session]:
-        session = self._open_session(request)
+    def _hold_session(self, request: SessionRequest) -> Generator[Session]:
         try:
-            yield session
-        except BaseException as error:
-            block_on(session._closing(None, caller=threading.current_thread(), error=error).hand_over())
+            session = self._open_session(request)
+            try:
+                yield session
+            except BaseException as error:
+                block_on(session._closing(None, caller=threading.current_thread(), error=error).hand_over())
+                raise
+            session.close()
+        except BaseException:
+            # A signal handler may have raised before closing had begun.
+            request.close_with_locks()
             raise
-        session.close()
         session._raise_loss()
 
     def _run_worker(
@@ -424,7 +441,7 @@ class Client(_Locker, BaseClient):
 
     def _hold_and_work(self, request: WorkRequest, work: Callable[[Lock], object]) -> None:
         current_work.set(request)
-        with self._hold(request) as lock:
+        with self._block(request) as lock:
             try:
                 completed(work(lock))
             except (SystemExit, KeyboardInterrupt, asyncio.CancelledError, ClientClosed) as error:

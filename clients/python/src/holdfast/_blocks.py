@@ -2,11 +2,12 @@
 
 import asyncio
 import concurrent.futures
+import contextlib
 import functools
 import inspect
 import weakref
-from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager
+from abc import ABC, abstractmethod
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator, Iterator
 from contextvars import ContextVar
 from types import AsyncGeneratorType, GeneratorType
 from typing import TYPE_CHECKING, Any
@@ -19,17 +20,38 @@ NEEDS_ASYNC_CLIENT = "the work is an async function, which needs holdfast.AsyncC
 decorated_locks: ContextVar[tuple[Any, ...]] = ContextVar("holdfast_locks", default=())
 
 
-class _BaseBlock[Manager]:
-    def __init__(self, create: Callable[[], Manager]) -> None:
+class _BaseBlock[Steps](ABC):
+    """Runs a generator as a context manager, and closes it if an exception keeps the exit from resuming it.
+
+    A signal handler can raise at the start of any function, where no `try` protects it. That happens whenever a signal,
+    such as Celery's soft time limit, arrives during a block's final operation in C.
+    """
+
+    # A weak reference to an object that lives only until the `with` statement has ended, however it ends.
+    _statement: object = None
+
+    def __init__(self, create: Callable[[], Steps]) -> None:
         self._create = create
-        self._manager = create()
+        self._steps = create()
         self._is_used = False
 
-    def _use(self) -> Manager:
+    def _use(self) -> None:
         if self._is_used:
             raise RuntimeError("the result of lock() can be entered only once: call it again for each block")
         self._is_used = True
-        return self._manager
+
+    def _end_with(self, statement: object) -> None:
+        self._statement = weakref.ref(statement, self._end_statement)
+
+    def _end_statement(self, _statement: object) -> None:
+        # In a forked child, the stacks of the other threads are dropped too. Ending an inherited request does nothing.
+        if self._is_used:
+            self._close_steps()
+        self._statement = None
+
+    @abstractmethod
+    def _close_steps(self) -> None:
+        """Ends the generator, unless the exit has done so."""
 
     def __bool__(self) -> bool:
         if not self._is_used:
@@ -41,53 +63,71 @@ class _BaseBlock[Manager]:
 
 
 class _GuardedExit:
-    """Makes `Block.__exit__` take effect even if a signal handler raises before its first line.
+    """A `with` statement looks up its exit method before it enters, and drops the result when it ends."""
 
-    That happens whenever a signal, such as Celery's soft time limit, arrives during a block's final operation in C. A
-    `with` statement looks up `__exit__` before it enters, and drops the result when it ends, however it ends.
-    """
-
-    def __init__(self, method: Callable[..., None]) -> None:
+    def __init__(self, method: Callable[..., object]) -> None:
         self._method = method
 
-    def __get__(self, block: Block[Any] | None, _owner: type | None = None) -> Callable[..., None]:
+    def __get__(self, block: _BaseBlock[Any] | None, _owner: type | None = None) -> Callable[..., object]:
         if block is None:
             return self._method
         bound = functools.partial(self._method, block)
         if not block._is_used:
-            block._statement = weakref.ref(bound, block._exit_interrupted)
+            block._end_with(bound)
         return bound
 
 
-class Block[T](_BaseBlock[AbstractContextManager[T]]):
+class Block[T](_BaseBlock[Generator[T]]):
     """Holds a lock during a `with` statement."""
 
-    _statement: object = None
+    def __init__(self, create: Callable[[], Generator[T]]) -> None:
+        super().__init__(create)
+        steps = self._steps
+        self._manager = contextlib.contextmanager(lambda: steps)()
 
     def __enter__(self) -> T:
-        return self._use().__enter__()
+        self._use()
+        return self._manager.__enter__()
 
     def __exit__(self, *error: Any) -> None:
-        self._statement = None
         self._manager.__exit__(*error)
 
     if not TYPE_CHECKING:
         __exit__ = _GuardedExit(__exit__)
 
-    def _exit_interrupted(self, _statement: object) -> None:
-        # In a forked child, the stacks of the other threads are dropped too. Ending an inherited request does nothing.
-        if self._is_used:
-            self.__exit__(GeneratorExit, GeneratorExit(), None)
+    def _close_steps(self) -> None:
+        self._steps.close()
 
 
-class AsyncBlock[T](_BaseBlock[AbstractAsyncContextManager[T]]):
+class AsyncBlock[T](_BaseBlock[AsyncGenerator[T]]):
     """Holds a lock during an `async with` statement."""
 
-    async def __aenter__(self) -> T:
-        return await self._use().__aenter__()
+    def __init__(self, create: Callable[[], AsyncGenerator[T]]) -> None:
+        super().__init__(create)
+        steps = self._steps
+        self._manager = contextlib.asynccontextmanager(lambda: steps)()
 
-    async def __aexit__(self, *error: Any) -> None:
+    async def __aenter__(self) -> T:
+        self._use()
+        return await self._manager.__aenter__()
+
+    def __aexit__(self, *error: Any) -> Coroutine[Any, Any, None]:
+        exiting = self._exit(*error)
+        # The statement drops this method before it awaits the result.
+        self._end_with(exiting)
+        return exiting
+
+    if not TYPE_CHECKING:
+        __aexit__ = _GuardedExit(__aexit__)
+
+    async def _exit(self, *error: Any) -> None:
         await self._manager.__aexit__(*error)
+
+    def _close_steps(self) -> None:
+        # The generator hands the lock to the client's thread before its first wait, which nothing could await here.
+        if inspect.getasyncgenstate(self._steps) == inspect.AGEN_SUSPENDED:
+            with contextlib.closing(self._steps.aclose()) as closing, contextlib.suppress(StopIteration):
+                closing.send(None)
 
 
 class LockBlock[T](Block[T]):
@@ -118,7 +158,7 @@ class AsyncLockBlock[T](AsyncBlock[T]):
 
         @functools.wraps(function)
         async def locked(*args: Parameters.args, **kwargs: Parameters.kwargs) -> Result:
-            async with self._create() as lock:
+            async with AsyncBlock(self._create) as lock:
                 with _as_current(lock):
                     return awaited(await function(*args, **kwargs))
 
@@ -158,7 +198,7 @@ def _reject_lazy[Result](result: Result) -> Result:
     return result
 
 
-@contextmanager
+@contextlib.contextmanager
 def _as_current(lock: object) -> Iterator[None]:
     previous = decorated_locks.set((lock, *decorated_locks.get()))
     try:

@@ -13,16 +13,18 @@ class Cancellation:
     """Lets one thread end the call or the sleep of another. The canceled call raises ClientClosed."""
 
     def __init__(self) -> None:
-        self._event = threading.Event()
+        self.is_canceled = False
+        # Each sleeper blocks on a lock of its own. An `Event` stays locked if a signal handler raises inside `set`.
+        self._sleepers: list[threading.Lock] = []
         self._sockets: list[socket.socket] = []
         self._waits: list[threading.Event] = []
 
-    @property
-    def is_canceled(self) -> bool:
-        return self._event.is_set()
-
     def cancel(self) -> None:
-        self._event.set()
+        self.is_canceled = True
+        for sleeper in list(self._sleepers):
+            # An earlier call may have released it.
+            with contextlib.suppress(RuntimeError):
+                sleeper.release()
         for event in list(self._waits):
             event.set()
         for in_use in list(self._sockets):
@@ -30,7 +32,14 @@ class Cancellation:
                 _shut_down(in_use)
 
     def sleep(self, duration: float) -> None:
-        self._event.wait(max(0, duration))
+        sleeper = threading.Lock()
+        sleeper.acquire()
+        self._sleepers.append(sleeper)
+        try:
+            if not self.is_canceled and duration > 0:
+                sleeper.acquire(timeout=duration)
+        finally:
+            self._sleepers.remove(sleeper)
 
     def check(self) -> None:
         if self.is_canceled:

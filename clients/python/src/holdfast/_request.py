@@ -276,6 +276,13 @@ class Request(Activity):
                 # The caller tries again, and so waits for the retries of the release.
                 self.advance(ProtocolState.RELEASING)
 
+    def ensure_finished(self, error: BaseException) -> None:
+        """Follows each `finish` that is left by an exception, because a signal handler may have raised halfway."""
+        if not self.has_caller_left():
+            self.finish(error)
+        elif not self.is_inherited():
+            self._announce_leaving()
+
     def release_timeout(self) -> float:
         """Returns how long the caller waits for `has_release_result`."""
         if self.is_taken and not self.leftover.work:
@@ -320,6 +327,9 @@ class Request(Activity):
 
     def _leave(self, state: CallerState) -> None:
         self.caller_state = transition(self.caller_state, to=state)
+        self._announce_leaving()
+
+    def _announce_leaving(self) -> None:
         self.work_calls.cancel()
         self._notify()
 

@@ -151,8 +151,9 @@ class SessionRequest(Request):
 
     def close_with_locks(self) -> None:
         """Like `close`, but manual locks end with the session instead of keeping it open."""
-        self.releases_manual_locks = True
-        self.close()
+        if not self.is_inherited():
+            self.releases_manual_locks = True
+            self.close()
 
     def is_closed(self) -> bool:
         """Whether closing has ended. A release that has failed may still be retried."""
@@ -291,6 +292,11 @@ class MemberRequest(Request):
     def finish(self, error: BaseException | None) -> None:
         if not self.is_inherited():
             super().finish(error)
+            self.resume_if_left()
+
+    def ensure_finished(self, error: BaseException) -> None:
+        if not self.is_inherited():
+            super().ensure_finished(error)
             self.resume_if_left()
 
     def resume_if_left(self) -> None:
