@@ -47,7 +47,8 @@ def test_inspect_does_not_count_a_permit_in_cooldown_as_a_holder(client, name):
         assert client.inspect(name).holder_count == 1
 
 
-def test_inspect_lists_more_holders_and_waiters_than_fit_on_a_page(client, operator, name):
+def test_inspect_lists_more_holders_and_waiters_than_fit_on_a_page(client, operator, name, monkeypatch):
+    monkeypatch.setattr("holdfast._inspection._PAGE_SIZE", 50)
     with client.session() as session:
         tokens = [session.acquire(name, shared=True).token for _ in range(130)]
         for _ in range(110):
@@ -82,14 +83,11 @@ def entry(sequence):
 
 
 def inspect_pages(serve, *pages):
-    """Inspects a lock at a stub that sends these pages, and then rejects the cursor as an older node does."""
+    """Inspects a lock at a stub that sends these pages."""
     remaining = list(pages)
 
     def respond(request):
-        if remaining:
-            request.respond(200, json.dumps({"lock": "a", "holders": [], "queue": []} | remaining.pop(0)).encode())
-        else:
-            request.reject(400, "invalid_request")
+        request.respond(200, json.dumps({"lock": "a", "holders": [], "queue": []} | remaining.pop(0)).encode())
 
     with holdfast.Client(serve(respond).url) as client:
         return client.inspect("a")
@@ -103,11 +101,7 @@ def test_a_lock_that_changes_hands_between_pages_has_one_holder(serve):
     assert [waiter.sequence for waiter in info.waiters] == [3, 4]
 
 
-@pytest.mark.parametrize("page", [{"holderCount": 2}, {"queueLength": 1}, {"severalCount": 1}, {"cursor": "next"}])
-def test_a_list_that_an_older_node_truncates_is_an_error(serve, page):
-    with pytest.raises(holdfast.HoldfastError, match=r"needs release 2\.0\.0"):
-        inspect_pages(serve, {"holders": [entry(1)], "queueLength": 0} | page)
-
-
-def test_a_complete_list_of_an_older_node_is_accepted(serve):
-    assert inspect_pages(serve, {"holders": [entry(1)], "queueLength": 0}).holder_count == 1
+def test_the_first_read_has_a_limit_so_that_a_node_without_pages_rejects_it(serve):
+    node = serve(lambda request: request.reject(400, "invalid_request") if "limit=" in request.path else None)
+    with holdfast.Client(node.url) as client, pytest.raises(holdfast.HoldfastError, match="invalid_request"):
+        client.inspect("a")

@@ -5,13 +5,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from ._errors import HoldfastError
 from ._transport import Call, Json, lock_path
 
 type Reader = Callable[[Call], Json]
 
 _PAGE_SIZE = 1000
-_NEEDS_PAGES = "listing all holders and waiters of a lock needs release 2.0.0 or later: upgrade every node"
 
 
 @dataclass(frozen=True)
@@ -102,24 +100,13 @@ def lock_pages(prefix: str, read: Reader) -> Iterator[list[LockSummary]]:
 
 
 def _pages_of_lock(name: str, read: Reader) -> Iterator[Json]:
-    # Older nodes reject the parameters, and send no cursor.
-    page = read(read_call(name))
-    if "cursor" not in page and _is_truncated(page):
-        raise HoldfastError("invalid_request", _NEEDS_PAGES)
-    yield page
-    while (cursor := page.get("cursor")) is not None:
-        try:
-            page = read(read_call(name, _encode({"cursor": cursor, "limit": _PAGE_SIZE})))
-        except HoldfastError as error:
-            if error.code == "invalid_request":
-                raise HoldfastError(error.code, _NEEDS_PAGES, error.details) from error
-            raise
+    query: Json = {"limit": _PAGE_SIZE}
+    while True:
+        page = read(read_call(name, _encode(query)))
         yield page
-
-
-def _is_truncated(page: Json) -> bool:
-    counts = {"holders": "holderCount", "queue": "queueLength", "waitingForSeveral": "severalCount"}
-    return any(page.get(count, 0) > len(page.get(entries, [])) for entries, count in counts.items())
+        if page["cursor"] is None:
+            return
+        query["cursor"] = page["cursor"]
 
 
 def _summary(row: Json, read: Reader) -> LockSummary:
