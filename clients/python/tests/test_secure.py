@@ -111,3 +111,12 @@ def test_a_lock_outlasts_a_key_that_is_denied_until_its_file_is_rotated(secure_n
         until(lambda: "could not renew lock 'billing/rotated': unauthenticated" in caplog.text)
         set_key(secure_node.key)
         until(lambda: lock.remaining() > 300)
+
+
+@pytest.mark.parametrize("is_variable", [False, True])
+def test_with_a_ca_file_an_endpoint_without_a_scheme_uses_tls(secure_node, monkeypatch, is_variable):
+    if is_variable:
+        monkeypatch.setenv("HOLDFAST_CA_FILE", str(secure_node.ca_file))
+    address = secure_node.url.removeprefix("https://")
+    with holdfast.Client(address, key=secure_node.key, ca_file=None if is_variable else secure_node.ca_file) as client:
+        assert client.leader("billing/scheme") is None

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import datetime
 import pickle
+import re
 from concurrent.futures import Future
 
 import pytest
@@ -63,6 +64,33 @@ def test_key_material_in_place_of_a_file_name_is_not_quoted(option, content):
 def test_endpoints_are_read_as_the_cli_reads_them():
     endpoints = parse_endpoints(" HTTPS://A:1/, b:2;[::1]:3\nhttps://a:1 http://c,")
     assert list(map(str, endpoints)) == ["https://a:1", "https://b:2", "https://[::1]:3", "http://c:80"]
+
+
+@pytest.mark.parametrize("address", ["locks.example:7100", "192.0.2.1:7100/locks", "[2001:db8::1]:7100", "127.a:7100"])
+def test_a_key_needs_an_explicit_scheme_beyond_loopback(address):
+    message = (
+        f'the endpoint "{address}" has no scheme, and the access key would be sent in clear text: '
+        f"write https://{address}, or http://{address} on a trusted network"
+    )
+    with rejected(ValueError, f"^{re.escape(message)}$"):
+        holdfast.Client(["http://127.0.0.1:1", address], key="hf_key")
+    # A client connects only when it is used.
+    holdfast.Client(f"http://{address}", key="hf_key")
+    holdfast.Client(address)
+
+
+def test_a_key_file_and_extra_headers_need_it_too(tmp_path):
+    key_file = tmp_path / "key"
+    key_file.write_text("hf_key")
+    with rejected(ValueError, "the access key would be sent in clear text"):
+        holdfast.Client("locks.example:7100", key_file=key_file)
+    with rejected(ValueError, "the extra headers would be sent in clear text"):
+        holdfast.Client("locks.example:7100", headers={"X-Gateway-Key": "secret"})
+
+
+@pytest.mark.parametrize("host", ["localhost", "N1.localhost", "127.0.0.1", "127.8.9.10", "[::1]"])
+def test_a_key_needs_no_scheme_on_loopback(host):
+    assert holdfast.Client(f"{host}:7100", key="hf_key")._endpoints[0].scheme == "http"
 
 
 def test_any_list_of_endpoints_is_rejected_or_survives_a_round_trip(draw):

@@ -133,7 +133,7 @@ class BaseClient(BaseLocker):
             follow_leader: Whether to call the leader directly. Otherwise the client stays at a node until it fails.
             delegates_work: Whether an asyncio block may hand work to the threads of tasks that it did not start.
         """
-        self._endpoints = parse_endpoints(endpoints)
+        self._endpoints = parse_endpoints(endpoints, ca_file=ca_file)
         self._credentials = Credentials(
             self._endpoints,
             key=key,

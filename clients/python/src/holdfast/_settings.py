@@ -4,11 +4,12 @@ No error message contains a key or the value of a header.
 """
 
 import functools
+import ipaddress
 import os
 import re
 import ssl
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ._errors import logger
 from ._files import FilePath, Reloading, Source
@@ -40,16 +41,24 @@ class Endpoint:
     port: int
     # A gateway's path prefix, such as "/locks".
     prefix: str = ""
+    # Whether the application has written the scheme.
+    has_scheme: bool = field(default=True, compare=False)
 
     @property
     def authority(self) -> str:
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
+    def is_loopback(self) -> bool:
+        try:
+            return ipaddress.ip_address(self.host).is_loopback
+        except ValueError:
+            return self.host == "localhost" or self.host.endswith(".localhost")
+
     def __str__(self) -> str:
         return f"{self.scheme}://{self.authority}{self.prefix}"
 
 
-def parse_endpoints(endpoints: str | Iterable[str] | None) -> list[Endpoint]:
+def parse_endpoints(endpoints: str | Iterable[str] | None, *, ca_file: FilePath | None = None) -> list[Endpoint]:
     """Parses URLs that are separated by commas, semicolons or whitespace, as the CLI does."""
     if endpoints is None:
         endpoints = _variable("HOLDFAST_ENDPOINTS") or ""
@@ -59,8 +68,8 @@ def parse_endpoints(endpoints: str | Iterable[str] | None) -> list[Endpoint]:
     entries = re.findall(r"[^\s,;]+", text)
     if not entries:
         raise ValueError("no endpoints: pass URLs such as ['http://10.0.0.1:7100'], or set HOLDFAST_ENDPOINTS")
-    # An entry without a scheme uses TLS if any other does, so that such a list never sends the key in clear text.
-    default_scheme = "https" if "https://" in text.lower() else "http"
+    # An entry without a scheme uses TLS if another entry or a CA file shows that the cluster does.
+    default_scheme = "https" if "https://" in text.lower() or _ca_file(ca_file) else "http"
     return list(dict.fromkeys(_parse_endpoint(entry, default_scheme) for entry in entries))
 
 
@@ -73,7 +82,9 @@ def _parse_endpoint(entry: str, default_scheme: str) -> Endpoint:
         if match["prefix"].endswith("/v1"):
             raise ValueError(f"invalid endpoint {entry[:80]!r}: remove /v1, which the client adds itself")
         if 0 < port < 65_536:
-            return Endpoint(scheme, match["host"].strip("[]").lower(), port, match["prefix"])
+            return Endpoint(
+                scheme, match["host"].strip("[]").lower(), port, match["prefix"], has_scheme=bool(match["scheme"])
+            )
     raise ValueError(f"invalid endpoint {entry[:80]!r}: write a URL like http://10.0.0.1:7100 or https://host/locks")
 
 
@@ -94,8 +105,10 @@ class Credentials:
         self._key = _follow_key(key, key_file)
         self._headers = _follow_headers(headers, has_key=self._key is not None)
         self.initial_headers = self.headers()
+        if self.initial_headers:
+            _reject_implicit_clear_text(endpoints, secret="the access key" if self._key else "the extra headers")
         self.has_header_files = isinstance(self._key, Reloading) or isinstance(self._headers, Reloading)
-        ca_file = ca_file or _variable("HOLDFAST_CA_FILE")
+        ca_file = _ca_file(ca_file)
         authorities = Source.open("ca_file (HOLDFAST_CA_FILE)", ca_file) if ca_file else None
         client_certificate = _open_client_certificate(endpoints, client_cert_file, client_key_file)
         self._tls = TlsFiles(authorities=authorities, client_certificate=client_certificate)
@@ -108,6 +121,20 @@ class Credentials:
 
     def tls_context(self) -> ssl.SSLContext:
         return self._tls.context()
+
+
+def _ca_file(given: FilePath | None) -> FilePath | None:
+    return given or _variable("HOLDFAST_CA_FILE")
+
+
+def _reject_implicit_clear_text(endpoints: list[Endpoint], *, secret: str) -> None:
+    for endpoint in endpoints:
+        if endpoint.scheme == "http" and not endpoint.has_scheme and not endpoint.is_loopback():
+            address = endpoint.authority + endpoint.prefix
+            raise ValueError(
+                f'the endpoint "{address}" has no scheme, and {secret} would be sent in clear text: '
+                f"write https://{address}, or http://{address} on a trusted network"
+            )
 
 
 def _follow_key(key: str | None, path: FilePath | None) -> Reloading[str] | str | None:
