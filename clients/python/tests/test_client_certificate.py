@@ -38,6 +38,24 @@ def test_ordinary_files_need_no_writable_directory(pair, tmp_path, monkeypatch):
     follow(joined).context()
 
 
+@pytest.mark.parametrize("line_end", [b"\n\n", b"\r\n\r\n", b"\r\r\n"])
+def test_files_with_an_empty_line_after_each_line_are_accepted(pair, tmp_path, line_end):
+    ca_file = tmp_path / "ca.pem"
+    for path in (ca_file, *pair):
+        path.write_bytes(path.read_bytes().replace(b"\n", line_end))
+    certificate = [Source.open("a setting", path) for path in pair]
+    files = TlsFiles(authorities=Source.open("a setting", ca_file), client_certificate=certificate)
+    assert len(files.context().get_ca_certs()) == 1
+
+
+@pytest.mark.parametrize("option", ["ca_file", "client_cert_file"])
+def test_the_error_for_a_der_certificate_names_the_conversion(issued, tmp_path, option):
+    path = tmp_path / "ca.crt"
+    path.write_bytes(ssl.PEM_cert_to_DER_cert((issued / "ca.pem").read_text()))
+    with pytest.raises(ValueError, match=f"in {option} .* is a DER certificate: .*openssl x509 -inform der -in FILE"):
+        holdfast.Client("https://127.0.0.1:1", **{option: path})
+
+
 def test_a_key_that_is_removed_before_the_first_connection_stays_in_use(pair, caplog):
     certificate, key = pair
     files = follow(certificate, key)

@@ -10,7 +10,7 @@ import re
 import ssl
 import tempfile
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from ._files import Reloading, Source
@@ -18,6 +18,8 @@ from ._files import Reloading, Source
 _SHARED_MEMORY = "/dev/shm"
 # It also matches a marker outside a well-formed block, which then fails to load.
 _CERTIFICATE = re.compile(r"(?m)^-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----|CERTIFICATE-----")
+_PEM_BLOCK = re.compile(rb"(?s)-----BEGIN .*?-----END ")
+_EMPTY_LINES = re.compile(rb"(?>\r\n|\r|\n)(?:[ \t]*(?>\r\n|\r|\n))+")
 _ENCRYPTED_KEY = re.compile(r"BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: *4,ENCRYPTED")
 _BLOCK_RULE = "with BEGIN and END on lines of their own, without indentation or a byte order mark"
 
@@ -64,12 +66,12 @@ def _create_context(authorities: str | None, certificate: _ClientCertificate | N
 
 def _parse_authorities(sources: list[Source]) -> str:
     [source] = sources
-    return _certificates_in(source)
+    return _certificates_in(_without_empty_lines(source))
 
 
 def _parse_client_certificate(sources: list[Source]) -> _ClientCertificate:
-    chain = sources[0]
-    key = sources[-1]
+    chain = _without_empty_lines(sources[0])
+    key = _without_empty_lines(sources[-1])
     _certificates_in(chain)
     if _ENCRYPTED_KEY.search(key.text):
         raise ValueError(f"{key} has an encrypted private key; decrypt it with `openssl pkey`")
@@ -86,9 +88,27 @@ def _parse_client_certificate(sources: list[Source]) -> _ClientCertificate:
     return certificate
 
 
+def _without_empty_lines(source: Source) -> Source:
+    """A double conversion of line endings leaves empty lines inside the blocks, which OpenSSL rejects."""
+    content = _PEM_BLOCK.sub(lambda block: _EMPTY_LINES.sub(b"\n", block[0]), source.content)
+    return source if content == source.content else replace(source, path=None, content=content)
+
+
+def _is_der_certificate(source: Source) -> bool:
+    try:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=source.content)
+    except ssl.SSLError, ValueError:  # The latter is for an empty file.
+        return False
+    return True
+
+
 @functools.lru_cache(maxsize=8)
 def _certificates_in(source: Source) -> str:
     """Returns all certificates in the file, or raises ValueError."""
+    if _is_der_certificate(source):
+        raise ValueError(
+            f"{source} is a DER certificate: convert it to PEM with `openssl x509 -inform der -in FILE -out FILE.pem`"
+        )
     blocks = _CERTIFICATE.findall(source.text)
     if not blocks:
         raise ValueError(f"{source} must contain PEM certificates")
