@@ -15,7 +15,7 @@ from contextvars import ContextVar
 from ._activity import Activity
 from ._clock import now
 from ._election import ErrorHandler
-from ._errors import ClientClosed, HoldfastError, LockLost, NameMismatch, logger
+from ._errors import ClientClosed, HoldfastError, LockLost, NameMismatch, logger, printable
 from ._outcomes import is_clean_exit
 from ._request import Request
 from ._states import WorkerState, transition
@@ -242,7 +242,7 @@ class Worker[RequestT: WorkRequest](Activity):
     def _record_response(self, response: Response) -> None:
         for warning in response.body["warnings"]:
             if warning not in self._warnings:
-                logger.warning("the worker for %r has a warning: %s", self.name, warning)
+                logger.warning("the worker for %r has a warning: %s", self.name, printable(warning))
         self._warnings = response.body["warnings"]
         if not self._has_responded:
             self._has_responded = True
