@@ -6,6 +6,7 @@ import threading
 import pytest
 
 import holdfast
+from holdfast._http import CONTENT_BYTES_MAX
 from holdfast._states import ProtocolState
 from support.processes import PROGRAMS, run_python
 from support.sessions import TTL, is_open, renew
@@ -182,6 +183,71 @@ def test_losses_that_no_renewal_lists_are_found(session, operator, clock, name):
     assert not kept.lost.is_set()
     renew(session, clock)
     assert kept.lost.wait(TIMEOUT)
+
+
+@pytest.fixture
+def lose_unlisted(proxied, gateway, url, operator, clock, name):
+    """A function that ends a lock so that no renewal lists it, and lets `respond` answer the reads of the session."""
+
+    def lose(respond):
+        lost, kept = proxied.acquire(name), proxied.acquire(f"{name}/kept")
+        operator.send("release", name, token=lost.token, session=proxied.id)
+        gateway.respond = lambda request: respond(request) if request.command == "GET" else request.forward(url)
+        renew(proxied, clock)
+        return lost, kept
+
+    return lose
+
+
+def send_too_much(request):
+    request.respond(200, b'{"holds": [' + b" " * CONTENT_BYTES_MAX + b"]}")
+
+
+def test_a_session_that_is_too_large_to_read_finds_its_losses_by_their_tokens(lose_unlisted, url):
+    lost, kept = lose_unlisted(lambda read: read.forward(url) if read.path.endswith("/tokens") else send_too_much(read))
+    assert lost.lost.wait(TIMEOUT)
+    kept.check()
+
+
+def test_a_node_without_the_list_of_tokens_sends_the_whole_session(lose_unlisted, url):
+    lost, kept = lose_unlisted(
+        lambda read: read.reject(404, "not_found") if read.path.endswith("/tokens") else read.forward(url)
+    )
+    assert lost.lost.wait(TIMEOUT)
+    kept.check()
+
+
+def test_a_failed_read_is_repeated_and_costs_no_lock(lose_unlisted, proxied, gateway, url, clock):
+    lost, kept = lose_unlisted(lambda read: read.reject(429, "quota_exceeded"))
+    for _ in range(3):
+        renew(proxied, clock)
+    assert "GET" in gateway.methods
+    gateway.respond = lambda request: request.forward(url)
+    renew(proxied, clock)
+    assert lost.lost.wait(TIMEOUT)
+    kept.check()
+
+
+def test_a_response_that_is_too_large_loses_the_session(gateway, url, operator, clock, name):
+    def respond_as_release_2(request):
+        if request.command != "GET":
+            request.forward(url)
+        elif request.path.endswith("/tokens"):
+            request.reject(404, "not_found")
+        else:
+            send_too_much(request)
+
+    gateway.respond = respond_as_release_2
+    with holdfast.Client(gateway.url, ttl=TTL, timeout=TTL) as client:
+        session = client.open_session()
+        lock = session.acquire(name)
+        operator.send("release", name, token=lock.token, session=session.id)
+        renew(session, clock)
+        assert lock.lost.wait(TIMEOUT)
+        with pytest.raises(
+            holdfast.LockLost, match="which of its locks have ended, because the response has more than"
+        ):
+            session.check()
 
 
 def test_a_grant_whose_revocation_arrives_first_is_not_used(proxied, gateway, url, operator, clock, name):

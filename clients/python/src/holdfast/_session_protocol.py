@@ -6,7 +6,7 @@ import secrets
 from typing import TYPE_CHECKING
 
 from ._clock import backoff, now
-from ._errors import HoldfastError, LockLost, SessionEnded, logger
+from ._errors import HoldfastError, LockLost, ResponseTooLarge, SessionEnded, logger
 from ._lease import deadline_in
 from ._protocol import LockProtocol, MultiLockProtocol, tokens_in
 from ._renewal import LOST_WORK_WAIT, LeaseProtocol
@@ -81,24 +81,47 @@ class SessionProtocol(LeaseProtocol):
     def _try_to_renew(self) -> None:
         super()._try_to_renew()
         if self._is_in_doubt:
-            # A failed read is repeated after the next renewal.
-            with contextlib.suppress(HoldfastError):
-                self._find_lost_locks()
-                self._is_in_doubt = False
+            self._try_to_find_lost_locks()
         # An exception from a signal handler can end a caller just before it starts its release.
         for member in self._session.activities():
             member.resume_if_left()
 
+    def _try_to_find_lost_locks(self) -> None:
+        try:
+            self._find_lost_locks()
+            self._is_in_doubt = False
+        except ResponseTooLarge as error:
+            # No retry can succeed, and further renewals would extend locks that have passed to other holders.
+            self._session.lose(LockLost(f"it cannot find out which of its locks have ended, because {error.detail}"))
+        except HoldfastError as error:
+            logger.debug(
+                "the read of %s failed, and is repeated after its next renewal: %s", self._session.subject, error
+            )
+
     def _find_lost_locks(self) -> None:
-        """Reads the session, because the list in a renewal is limited."""
+        """Asks which grants the session still has, because the list in a renewal is limited."""
         session = self._session
         # A lock that is granted during the read may be missing from the response.
         holders = session.holders()
-        call = Call("GET", f"/v1/sessions/{session.id}", expect={"session": session.id}, cluster=session.cluster)
-        held = {each["token"] for each in self._call(call, self._renew_at).body["holds"]}
+        held = self._read_tokens()
         for token in (holders.keys() - held) & session.holders().keys():
             if holders[token].detect_loss() is None:
                 holders[token].lose_grant(token, LockLost("another client ended it"))
+
+    def _read_tokens(self) -> set[int]:
+        try:
+            return set(self._read("/tokens")["tokens"])
+        except HoldfastError as error:
+            if error.code != "not_found":
+                raise
+        # A node of release 2.0.0 can only send the whole session, with the names of all its locks.
+        return {each["token"] for each in self._read("")["holds"]}
+
+    def _read(self, path: str) -> Json:
+        session = self._session
+        call = Call("GET", f"/v1/sessions/{session.id}{path}", expect={"session": session.id}, may_be_too_large=True)
+        call.cluster = session.cluster
+        return self._call(call, self._renew_at).body
 
     # Closing.
 
