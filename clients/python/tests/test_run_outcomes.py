@@ -78,7 +78,7 @@ def test_a_mark_after_the_release_is_rejected(client, name):
 
 def release_in_finally(lock):
     try:
-        raise KeyError
+        return
     finally:
         lock.release()
 
@@ -104,6 +104,50 @@ def test_a_manual_release_reports_no_outcome_and_raises(gateway, releases, opera
         client.once(name, "only", release_in_finally)
     assert operator.is_free(name)
     assert list(releases[0]) == ["token"]
+
+
+async def test_a_release_in_finally_keeps_the_error_of_the_work_and_fails_the_attempt(
+    client, async_client, operator, name
+):
+    def work(lock):
+        try:
+            raise KeyError
+        finally:
+            lock.release()
+
+    async def async_work(lock):
+        try:
+            raise KeyError
+        finally:
+            await lock.release()
+
+    with pytest.raises(KeyError):
+        client.once(name, "only", work, retry_delay=0)
+    with pytest.raises(KeyError):
+        await async_client.once(name, "only", async_work, retry_delay=0)
+    assert operator.counted_failures(name) == [True, True]
+    assert client.once(name, "only", lambda lock: lock.attempt, retry_delay=0).result == 3
+
+
+def test_an_exit_of_scheduled_work_counts_despite_a_release_in_finally(client, operator, name):
+    def work(lock):
+        try:
+            raise SystemExit(0)
+        finally:
+            lock.release()
+
+    errors = []
+    client.schedule(name, "@yearly", work, catch_up=400 * 86_400, retry_delay=600, on_error=errors.append)
+    until(lambda: errors)
+    assert operator.counted_failures(name) == [True]
+
+
+def test_an_exception_from_before_the_run_does_not_fail_it(client, name):
+    try:
+        raise KeyError
+    except KeyError:
+        with pytest.raises(RuntimeError, match="released without an outcome"):
+            client.once(name, "only", release_in_finally)
 
 
 async def test_an_asyncio_run_that_hides_the_error_of_its_release_still_raises(gateway, releases, name):

@@ -79,6 +79,10 @@ class AsyncLock(BaseLock):
     async def release(self) -> None:
         """Releases the lock. Raises LockLost if it was lost before, and Unavailable if no node confirms the release."""
         try:
+            if (work_error := self._request.work_error()) is not None:
+                # That exception fails the attempt, and no error of the release may replace it.
+                await _finish(self._request, work_error)
+                return
             self._request.withhold_outcome()
             await _finish(self._request, None)
         except BaseException as error:
@@ -195,7 +199,10 @@ class _AsyncLocker(BaseLocker):
             try:
                 self._client._start_block(request, holder=asyncio.current_task())
                 lock = await self._take(request)
-                with _outlasting_threads(request, delegates_work=self._client._delegates_work), _cancel_on_stop(request):
+                with (
+                    _outlasting_threads(request, delegates_work=self._client._delegates_work),
+                    _cancel_on_stop(request),
+                ):
                     yield lock
             except BaseException as error:
                 # After a failure, the end of `asyncio.run` cancels even an uninterrupted step, but not its subprocess.

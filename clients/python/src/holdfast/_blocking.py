@@ -71,8 +71,13 @@ class Lock(BaseLock):
         """Releases the lock. Raises LockLost if it was lost before, and Unavailable if no node confirms the release.
 
         Call `mark_done` before releasing a run. Otherwise the cluster gives the run up, and this raises RuntimeError.
+        While an exception of the run's work is being handled, the release fails the attempt instead.
         """
         try:
+            if (work_error := self._request.work_error()) is not None:
+                # That exception fails the attempt, and no error of the release may replace it.
+                _finish(self._request, work_error)
+                return
             self._request.withhold_outcome()
             _finish(self._request, None)
         except BaseException as error:

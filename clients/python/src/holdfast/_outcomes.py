@@ -14,8 +14,11 @@ def run_outcome(reason: BaseException | None) -> Json:
     """Returns the outcome of an attempt at a run. An orderly shutdown does not use up an attempt."""
     if reason is None:
         return DONE
-    is_shutdown = isinstance(reason, ClientClosed | KeyboardInterrupt | asyncio.CancelledError) or is_clean_exit(reason)
-    return {"outcome": "interrupted" if is_shutdown else "failed", "cause": cause_of(reason)}
+    return {"outcome": "interrupted" if is_interruption(reason) else "failed", "cause": cause_of(reason)}
+
+
+def is_interruption(reason: BaseException) -> bool:
+    return isinstance(reason, ClientClosed | KeyboardInterrupt | asyncio.CancelledError) or is_clean_exit(reason)
 
 
 def is_clean_exit(reason: BaseException | None) -> bool:

@@ -13,6 +13,7 @@ import asyncio
 import contextlib
 import copy
 import math
+import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -105,6 +106,8 @@ class Request(Activity):
         # What the release reports about a run.
         self.outcome: Json = {}
         self.has_raised = False
+        # The identity of the exception that the caller was already handling when it received the grant.
+        self._outer_error_id = id(None)
         # Whether blocking work was told to stop by a further lock that it had acquired.
         self.has_interrupted_inner_lock = False
 
@@ -190,6 +193,7 @@ class Request(Activity):
             if self.failure is not None and not self.is_closing:
                 raise self.failure
             self.check()
+            self._outer_error_id = id(sys.exception())
             self.caller_state = transition(self.caller_state, to=CallerState.WORKING)
 
     # The caller works.
@@ -251,8 +255,13 @@ class Request(Activity):
             if leftover.work:
                 self.own_work = block_work.own_work()
 
+    def work_error(self) -> BaseException | None:
+        """Returns the exception of a run's work, if the caller is in a `finally` or `except` block for one."""
+        error = sys.exception()
+        return error if self.is_run and id(error) != self._outer_error_id else None
+
     def withhold_outcome(self) -> None:
-        """Precedes a manual release, which does not say how a run has ended: it may be in a `finally` block."""
+        """Precedes a manual release without an error, which does not say how a run will end."""
         if self.is_run and not self.is_inherited():
             with self._state_mutex:
                 if not self.must_stop():

@@ -16,7 +16,7 @@ from ._activity import Activity
 from ._clock import now
 from ._election import ErrorHandler
 from ._errors import ClientClosed, HoldfastError, LockLost, NameMismatch, logger, printable
-from ._outcomes import is_clean_exit
+from ._outcomes import is_clean_exit, is_interruption
 from ._request import Request
 from ._states import WorkerState, transition
 from ._transport import Json, Response, Transport, lock_path
@@ -40,6 +40,12 @@ class WorkRequest(Request):
         """Whether there is an error, other than the one with which the work follows a request to stop."""
         is_stop = self.was_interrupted() and isinstance(error, LockLost | ClientClosed | asyncio.CancelledError)
         return error is not None and not is_stop
+
+    def work_error(self) -> BaseException | None:
+        """An exit that the work chose itself is a failure, as in `fail_unless_stopped`."""
+        error = super().work_error()
+        is_own_exit = error is not None and is_interruption(error) and not self.must_stop()
+        return RuntimeError(f"the work ended with {error!r}") if is_own_exit else error
 
     def fail_unless_stopped(self, error: BaseException) -> None:
         """Turns an exit that the work chose itself into a failure.
