@@ -12,12 +12,13 @@ from support.processes import REPOSITORY, python_environment
 from support.waiting import TIMEOUT, until
 
 
-def port_under(heading):
+def port_under(heading, *, timeout):
     page = (REPOSITORY / "docs/reference/migrating.md").read_text()
     [section] = [each for each in page.split("\n## ") if each.startswith(f"{heading}\n")]
     [program] = re.findall(r"(?ms)^```python\n(.*?)^```$", section)
     # A stall of the machine must not end a lease, and Ctrl-C must work even if the tests run in the background.
     setup = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler)\n"
+    program = program.replace("Client(owner=", f"Client(timeout={timeout}, owner=")
     return setup + re.sub(r"ttl=\d+", "ttl=600", program)
 
 
@@ -26,9 +27,9 @@ def start(url):
     """A function that starts the port under a heading."""
     with contextlib.ExitStack() as processes:
 
-        def start(heading, **variables):
+        def start(heading, *, timeout=15, **variables):
             environment = python_environment() | {"HOLDFAST_ENDPOINTS": url} | variables
-            command = [sys.executable, "-c", port_under(heading)]
+            command = [sys.executable, "-u", "-c", port_under(heading, timeout=timeout)]
             process = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True)
             processes.enter_context(process)
             processes.callback(process.kill)
@@ -54,6 +55,15 @@ def test_kazoo_workers_see_the_live_members_and_join_again_after_a_loss(start, o
     assert "among ['b', 'a']" in workers["b"].communicate(timeout=TIMEOUT)[0]
     assert re.fullmatch(r"starting again: .*\nsharing the invoices .*\n", workers["a"].communicate(timeout=TIMEOUT)[0])
     assert operator.is_free("workers")
+
+
+def test_a_kazoo_worker_outlasts_an_outage(start, serve, url):
+    gateway = serve(lambda request: request.reject(503, "no_leader"))
+    worker = start("From kazoo", timeout=1, HOLDFAST_ENDPOINTS=gateway.url)
+    assert worker.stdout.readline().startswith("starting again: ")
+    gateway.respond = lambda request: request.forward(url)
+    assert "sharing the invoices" in worker.communicate(timeout=TIMEOUT)[0]
+    assert worker.returncode == 0
 
 
 def test_a_consul_leader_keeps_leading_on_every_tick_until_the_standby_takes_over(start, operator):
