@@ -21,6 +21,7 @@ const histories = [
   { release: '0.5.0', version: 7, events: '25ad124e29ae721cc6707fda85ba6ff475bc5ead' },
   { release: '0.8.0', version: 9, events: '71b6ffe83f0185dda0cbaeea301b5f3a642aaf74' },
   { release: '1.1.0', version: 10, events: '71fb77561835318bceda6bacf0ce9fa79acc5190' },
+  { release: '2.0.0', version: 11, events: 'c7a142ad396bdfed8a086f6873483c0a84898616' },
 ]
 
 /** A line is `MILLISECONDS PAYLOAD` for an entry, `digest NUMBER`, or `reset` to continue with an empty table. */

@@ -49,7 +49,7 @@ export async function expectRestore(
 
 export async function completeRun(member: Member): Promise<void> {
   const token = tokenIn(await member.post('/v1/locks/migration/acquire', { once: 'schema-1' }))
-  await member.post('/v1/locks/migration/release', { token })
+  await member.post('/v1/locks/migration/release', { token, outcome: 'done' })
 }
 
 export async function expectRunDone(t: Test, member: Member): Promise<void> {

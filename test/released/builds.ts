@@ -22,6 +22,7 @@ const history = [
   { version: '1.1.0', commit: '8bfe05710118ab468e81f95cf9d0c47d5c210a1b', clusterVersion: 10 },
   { version: '1.2.0', commit: '0a39147df898c4ee6ec44eadaed0e6254832d9fd', clusterVersion: 10 },
   { version: '1.3.0', commit: '0b38893c8bb0f44c43f590693b974e523917cf8c', clusterVersion: 10 },
+  { version: '2.0.0', commit: '7e89cc49165c80a72d20dff3cdcef24f3276c85a', clusterVersion: 11 },
 ]
 
 /** The development dependencies that a release needs in order to be bundled and to run. */

@@ -9,10 +9,8 @@ import { takeDelta } from '../../src/lockfsm/checkpoint/delta.ts'
 import { fromRecords } from '../../src/lockfsm/checkpoint/load.ts'
 import { nextDeadline } from '../../src/lockfsm/rules/expiry.ts'
 import type { Command, NumberedCommand } from '../../src/lockfsm/state/command.ts'
-import { liveRecord } from '../../src/lockfsm/state/records.ts'
 import { createState } from '../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
-import { asReleasedEvent } from '../lockfsm/aimed/trace.ts'
 import { anyHistory } from '../lockfsm/commands.ts'
 import { anyPlan, fullPlan } from '../lockfsm/large-table-plans.ts'
 import { play } from '../lockfsm/large-tables.ts'
@@ -31,26 +29,9 @@ async function importRules(build: Build): Promise<Rules> {
   return Object.assign({}, ...(await Promise.all(files.map((file) => import(fileOf(build, `lockfsm/${file}.js`))))))
 }
 
-/** Adds the fields that a release before 0.8.0 lacks, as decoding its record would. */
+/** Adds the fields that the release lacks, as decoding its record would. */
 function withNewFields<Stored extends { readonly kind: string }>(record: Stored): Stored {
-  return record.kind === 'schedule' ? { expression: null, previousExpression: null, ...record } : record
-}
-
-/** Releases have another name for one field of a request and of its record, which is stored by position. */
-const releasedName = 'grantedAttempts'
-const currentName = 'answeredAttempts'
-
-function renamed<Stored extends object>(record: Stored, { from, to }: { from: string; to: string }): Stored {
-  const fields = Object.entries(record).map(([name, value]) => [name === from ? to : name, value])
-  return Object.fromEntries(fields)
-}
-
-function asCurrent<Stored extends { readonly kind: string }>(record: Stored): Stored {
-  return renamed(withNewFields(record), { from: releasedName, to: currentName })
-}
-
-function asReleased<Stored extends object>(record: Stored): Stored {
-  return renamed(record, { from: currentName, to: releasedName })
+  return record.kind === 'run' && !('givenUpBy' in record) ? { ...record, givenUpBy: null } : record
 }
 
 class TwinTable extends Table {
@@ -68,12 +49,12 @@ class TwinTable extends Table {
     const entry = { time: asClusterTime(time ?? this.state.time), commands }
     const effectsOf = (rules: Rules, state: LockState) => ({
       outcomes: rules.apply(state, entry),
-      events: state.events.map(asReleasedEvent),
+      events: state.events,
       nextDeadline: rules.nextDeadline(state),
       changes: rules
         .takeDelta(state)
         .take(Infinity)
-        .map((change) => JSON.stringify('record' in change ? [change.kind, asCurrent(change.record)] : change))
+        .map((change) => JSON.stringify('record' in change ? [change.kind, withNewFields(change.record)] : change))
         .sort(),
     })
     const effects = effectsOf(ours, this.state)
@@ -83,11 +64,9 @@ class TwinTable extends Table {
 
   /** One of the tables loads a snapshot of the other, and they take turns. */
   restore(): void {
-    const recordOf: typeof liveRecord = (live) => liveRecord(asCurrent(live))
-    const snapshotOf = (state: LockState) => shuffled([...toRecords(state, recordOf)].map(asCurrent), this.#restores)
+    const snapshotOf = (state: LockState) => shuffled([...toRecords(state)].map(withNewFields), this.#restores)
     const { limits } = this.state
-    if (++this.#restores % 2 === 0)
-      this.#twin = this.#theirs.fromRecords(snapshotOf(this.state).map(asReleased), limits)
+    if (++this.#restores % 2 === 0) this.#twin = this.#theirs.fromRecords(snapshotOf(this.state), limits)
     else this.state = fromRecords(snapshotOf(this.#twin), limits)
   }
 }

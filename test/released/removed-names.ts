@@ -2,28 +2,13 @@
 // notes in the changelog must list them too.
 
 /** The flags of these commands are gone with them. */
-export const removedCommands: readonly string[] = ['transfer', 'replace', 'forget', 'unpause']
+export const removedCommands: readonly string[] = []
 
 /** Exports, flags, exit codes and variables. */
-export const removedPackageNames: readonly string[] = [
-  'flag holdfast top --every VALUE',
-  'flag holdfast watch --every VALUE',
-  'flag holdfast elect --every VALUE',
-  'flag holdfast watch --interval VALUE',
-  'flag holdfast elect --interval VALUE',
-  // Only `cluster.sh` set this, and the manual did not name it.
-  'variable HOLDFAST_STOPPED_ENDPOINTS',
-  // These were the codes of warnings, which are now errors.
-  'variable HOLDFAST_IGNORED_OPTION',
-  'variable HOLDFAST_LAZY_RESULT',
-]
+export const removedPackageNames: readonly string[] = []
 
 /** Exported types. */
-export const removedTypes: readonly string[] = ['Tried', 'Closed', 'Broken', 'SeveralWaiter', 'Ran', 'Watched']
+export const removedTypes: readonly string[] = []
 
 /** Routes, fields, values and metrics. */
-export const removedServedNames: readonly RegExp[] = [
-  /\.actual(Mode|EndedBy)\b/,
-  // Only a cluster below version 10 rejected these requests with `upgrade_incomplete`.
-  / post \/v1\/(access\/(remove|replicate|revoke)|identities\/\{identity\}(\/keys|\/rotate)?) 409\b/,
-]
+export const removedServedNames: readonly RegExp[] = []

@@ -1,5 +1,5 @@
 // A rolling upgrade from the latest release, with real processes. upgrade.ts has the longer test with TLS and access keys,
-// which the release tier runs for every release that can run beside the current build.
+// which the release tier runs.
 import t from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { stableLeader } from '../support/processes/process-cluster.ts'

@@ -4,7 +4,7 @@
 import type { Test } from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { backUp, completeRun, expectRestore } from './backups.ts'
-import { current, releaseOf } from './builds.ts'
+import { current } from './builds.ts'
 import type { Build } from './builds.ts'
 import { useBuild, useBothClients } from './clients.ts'
 import { underLoad } from './load.ts'
@@ -13,8 +13,7 @@ import type { Member } from './mixed-cluster.ts'
 import { storeRecords, storeTombstones } from './records.ts'
 import { lostServedNames, servedNames } from './surface.ts'
 
-export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
-  const release = releaseOf(version)
+export async function testUpgradeFrom(t: Test, release: Build): Promise<void> {
   const cluster = await MixedCluster.start(t, release, { flags: frequentCheckpoints })
   await cluster.replaceFirstMember(release)
   const first = cluster.member(0)

@@ -28,7 +28,7 @@ t.test('the name of a file decides its tier and phase, and its directory decides
   t.strictSame(placeOf('redis/lua.slow'), [['slow-unit', 'long', 'in-process']])
   t.strictSame(placeOf('redis/lua.process'), [['redis', 'long', 'processes']])
   t.strictSame(placeOf('cli/flock/loss.deadline'), [['flock', 'long', 'deadlines']])
-  t.strictSame(placeOf('released/upgrade-1.3.0.release'), [['released', 'release', 'processes']])
+  t.strictSame(placeOf('released/upgrade.release'), [['released', 'release', 'processes']])
   t.strictSame(placeOf('new/loss.lease.release'), [['system', 'release', 'leases']])
   t.strictSame(placeOf('new/loss.deadline.release'), [['system', 'release', 'deadlines']])
   for (const file of ['sim/smoke', 'sim/seeds.slow', 'sim/seeds.release']) t.equal(placeOf(file)[0][0], 'sim')

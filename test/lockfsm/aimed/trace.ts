@@ -12,7 +12,7 @@ import { identities } from './commands.ts'
 import { AimedHistory } from './history.ts'
 
 /** Releases that support this version exist, so its rules and those of all earlier versions can never change. */
-export const recordedVersion = asClusterVersion(10)
+export const recordedVersion = asClusterVersion(11)
 const entriesPerDigest = 10
 
 export interface TraceOptions {
@@ -29,8 +29,7 @@ export function* traceOf(seed: number, { lastVersion, visit = (state) => state }
     const { state } = table
     const outcomes = apply(state, entry)
     const digest = ++position % entriesPerDigest === 0 ? { records: digestOf(state), usage: usageOf(state) } : null
-    const events = state.events.map(asReleasedEvent)
-    const effects = { outcomes, events, due: nextDeadline(state), bytes: usedBytes(state), digest }
+    const effects = { outcomes, events: state.events, due: nextDeadline(state), bytes: usedBytes(state), digest }
     yield { entry, effects }
     table.state = visit(state, position)
   }
@@ -46,9 +45,4 @@ function digestOf(state: LockState): number {
   let digest = 0
   for (const record of toRecords(state)) digest = (digest + hashRecord(encodeRecord(record))) % 2 ** 48
   return digest
-}
-
-/** Earlier releases do not mark a forced close. That is harmless, as events are neither stored nor sent to other nodes. */
-export function asReleasedEvent(event: object): object {
-  return Object.fromEntries(Object.entries(event).filter(([field]) => field !== 'isForced'))
 }

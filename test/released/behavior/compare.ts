@@ -2,7 +2,6 @@
 // from that release's recording.
 import type { Test } from 'tap'
 import { current, latestRelease } from '../builds.ts'
-import { unmask } from '../unmask.ts'
 import { corrections } from './corrections.ts'
 import { changesBetween } from './differences.ts'
 import { play } from './play.ts'
@@ -16,7 +15,7 @@ export function testBehavior(t: Test, tier: 'long' | 'release'): void {
   const isCompared = (line: string): boolean => tier === 'release' || !hasDeadline(line)
   for (const scenario of tier === 'release' ? scenarios : ['locks']) {
     t.test(`${scenario}.txt has the results of ${latestRelease.version}`, async (t) => {
-      const recording = new Map(unmask([...readRecording(scenario)]))
+      const recording = readRecording(scenario)
       const results = await play(t, current, stepsOf(scenario).filter(isCompared))
       const expected = corrections.filter((each) => each.scenario === scenario).flatMap(({ changes }) => changes)
       t.same(

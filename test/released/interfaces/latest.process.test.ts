@@ -17,9 +17,7 @@ function versionsOf(t: Test, path: string) {
 }
 
 t.test(`the Python client keeps the interface of ${latestRelease.version}`, { timeout }, async (t) => {
-  // The block of try_lock no longer differs from that of lock. Only the client creates blocks.
-  const deliberate = ['holdfast._blocks._BaseBlock.__init__(waits): Parameter was removed']
-  t.strictSame(await pythonBreaks(versionsOf(t, 'clients/python/src')), deliberate)
+  t.strictSame(await pythonBreaks(versionsOf(t, 'clients/python/src')), [])
 })
 
 t.test(`the Go client keeps the interface of ${latestRelease.version}`, { timeout }, async (t) => {

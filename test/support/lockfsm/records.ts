@@ -7,16 +7,16 @@ import type { StateRecord } from '../../../src/lockfsm/state/record-types.ts'
 import { countersRecord, liveRecord, nodeEpochRecord } from '../../../src/lockfsm/state/records.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 
-export function* toRecords(state: LockState, recordOf = liveRecord): Generator<StateRecord> {
+export function* toRecords(state: LockState): Generator<StateRecord> {
   yield countersRecord(state)
   for (const [node, epoch] of state.epochs) yield nodeEpochRecord(node, epoch)
   if (state.identities !== null) yield state.identities
   if (state.keyUses !== null) yield state.keyUses
   for (const session of state.sessions.values()) {
-    yield recordOf(session)
-    for (const request of session.requests.values()) yield recordOf(request)
+    yield liveRecord(session)
+    for (const request of session.requests.values()) yield liveRecord(request)
   }
-  for (const request of state.sessionless.values()) yield recordOf(request)
+  for (const request of state.sessionless.values()) yield liveRecord(request)
   for (const { runs, schedule } of state.jobs.byName.values()) {
     yield* orderedFrom(runs)
     if (schedule !== null) yield schedule
