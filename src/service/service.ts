@@ -283,8 +283,7 @@ export class Service implements Backend {
     const { metric, isLong = false } = operation
     const stale = Object(call.query).consistency === 'stale'
     const view = postponable(operation.view(call, responder), responder, restart)
-    // A long read waits in a queue, and a stale one may have been authorized by a node that lags behind the log.
-    const mayBeOutdated = stale && isLong && !call.isPastBarrier
+    const mayBeOutdated = stale && !call.isPastBarrier
     this.reads.begin(responder, {
       meter: this.metrics.meter(metric),
       user: call.auth,
@@ -294,9 +293,10 @@ export class Service implements Backend {
     })
   }
 
+  /** A long read waits in a queue, and a stale one may have been authorized by a node that lags behind the log. */
   #restartIfOutdated(auth: AuthContext, view: View, restart: () => void): View {
-    return (state) => {
-      if (!this.authorizer.isOutdated(auth)) return view(state)
+    return (state, isLong) => {
+      if (!isLong || !this.authorizer.isOutdated(auth)) return view(state, isLong)
       restart()
       return 'restarted'
     }
@@ -341,7 +341,7 @@ export class Service implements Backend {
  * would be built at once, and delay the renewals behind them. It then starts again, because its permission may have ended.
  */
 function postponable(view: View, responder: Responder, restart: () => void): View {
-  return (state) => (responder.postpone?.(restart) === true ? 'restarted' : view(state))
+  return (state, isLong) => (responder.postpone?.(restart) === true ? 'restarted' : view(state, isLong))
 }
 
 /** An action is also audited if the client disconnects, because it may take effect anyway. */

@@ -28,6 +28,8 @@ export class Pacer {
   /** In order of arrival. Each task runs to completion before the next one starts. */
   readonly #tasks = new Set<Task>()
   #steps = 0
+  /** The time that `runTimed` has taken in this turn. */
+  #timedMs = 0
   #creditMs = 0
   #creditedAt = -Infinity
   #isScheduled = false
@@ -57,9 +59,18 @@ export class Pacer {
     })
   }
 
-  /** Renews the allowance of `run`. Call it once per turn. */
+  /** Like `run`, for actions whose cost varies. The allowance of this turn also ends when they have taken `sliceMs`. */
+  runTimed(action: () => void): void {
+    const start = this.#host.now()
+    this.run(action)
+    this.#timedMs += this.#host.now() - start
+    if (this.#timedMs >= this.#pace.sliceMs) this.#steps = this.#pace.stepsMax
+  }
+
+  /** Renews the allowance of `run` and `runTimed`. Call it once per turn. */
   nextTurn(): void {
     this.#steps = 0
+    this.#timedMs = 0
   }
 
   /** Finishes all queued tasks now. */

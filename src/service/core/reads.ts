@@ -19,16 +19,18 @@ export type ReadResult = Result & { readonly lists?: JsonLists }
 /**
  * Produces the result of a read. A long read can return `steps`, of which each turn runs one; its result reflects the
  * log index of the first. `streaming`: the view has opened a stream. `restarted`: it has started another call.
+ * `long`: the response is too large for a short read, so the view runs again as a long one.
  */
 export type View = (
   state: LockState,
-) => ReadResult | { readonly steps: Generator<void, ReadResult> } | 'streaming' | 'restarted'
+  isLong: boolean,
+) => ReadResult | { readonly steps: Generator<void, ReadResult> } | 'streaming' | 'restarted' | 'long'
 
 export interface Read {
   readonly meter: Meter
   readonly user: PoolUser
   readonly stale: boolean
-  /** The response can be so large that producing several at once would block the event loop. */
+  /** The response is often so large that producing several at once would block the event loop. */
   readonly isLong: boolean
   readonly view: View
   /** Called if the read fails, even if its client has gone. */
@@ -68,12 +70,14 @@ export class Reads {
     const call = new ReadCall(node, responder, read)
     if (read.stale && loadedTable(node) === null) return call.finish({ problem: notLoaded(node) })
     if (replica?.hasState !== true) return call.finish({ problem: noLeader(node) })
-    if (read.stale && !read.isLong) return void call.step()
-    const { user } = read
-    const problem = (read.isLong ? this.#checkQuota(user, 'long_reads') : null) ?? this.admit(user)
+    if (read.stale && !read.isLong) return this.#runShort(call, replica)
+    const problem = read.isLong ? this.#admitLong(read.user) : this.admit(read.user)
     if (problem !== null) return call.finish({ problem })
-    if (read.isLong) this.pools.long_reads.add(user.identity, 1)
-    const ready = (): void => (read.isLong ? this.#enqueue(call, replica.longReads) : void this.#start(call))
+    const ready = (): void => {
+      if (read.isLong) return this.#enqueue(call, replica.longReads)
+      this.pools.reads.add(read.user.identity, -1)
+      this.#runShort(call, replica)
+    }
     if (read.stale) ready()
     else replica.read({ ready, noLeader: () => this.#reject(call, noLeader(node)) })
   }
@@ -106,15 +110,30 @@ export class Reads {
     return problem
   }
 
+  #admitLong(user: PoolUser): ProblemDetails | null {
+    const problem = this.#checkQuota(user, 'long_reads') ?? this.admit(user)
+    if (problem === null) this.pools.long_reads.add(user.identity, 1)
+    return problem
+  }
+
+  /** Only the view knows the size of its response, so a short read can still join the long ones. */
+  #runShort(call: ReadCall, replica: ServedReplica): void {
+    call.step()
+    if (!call.isLong) return
+    const problem = this.#admitLong(call.read.user)
+    if (problem === null) this.#enqueue(call, replica.longReads)
+    else call.finish({ problem })
+  }
+
   #start(call: ReadCall): boolean {
     this.pools.reads.add(call.read.user.identity, -1)
     return call.step()
   }
 
   #reject(call: ReadCall, problem: ProblemDetails): void {
-    const { user, isLong } = call.read
+    const { user } = call.read
     this.pools.reads.add(user.identity, -1)
-    if (isLong) this.pools.long_reads.add(user.identity, -1)
+    if (call.isLong) this.pools.long_reads.add(user.identity, -1)
     call.finish({ problem })
   }
 
@@ -135,11 +154,17 @@ class ReadCall {
   readonly #since = performance.now()
   #steps: Generator<void, ReadResult> | null = null
   #index = 0
+  #isLong: boolean
 
   constructor(node: ServedNode, responder: Responder, read: Read) {
     this.#node = node
     this.#responder = responder
     this.read = read
+    this.#isLong = read.isLong
+  }
+
+  get isLong(): boolean {
+    return this.#isLong
   }
 
   get hasSteps(): boolean {
@@ -175,9 +200,10 @@ class ReadCall {
 
   #runView({ table, appliedIndex }: ServedReplica): void {
     this.#index = appliedIndex
-    const result = this.read.view(table)
+    const result = this.read.view(table, this.#isLong)
     if (result === 'restarted') return
-    if (result === 'streaming') this.#count('ok')
+    if (result === 'long') this.#isLong = true
+    else if (result === 'streaming') this.#count('ok')
     else if ('steps' in result) this.#steps = result.steps
     else this.finish(result)
   }

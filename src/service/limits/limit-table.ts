@@ -184,7 +184,11 @@ export const limitTable: Readonly<Record<LimitName, Limit>> = {
     advice: 'Look for a stuck holder with `holdfast top`',
   },
   reads: { ...inNodePool('reads'), unit: 'reads in progress', advice: tooManyCalls },
-  long_reads: { ...inNodePool('long_reads'), unit: 'long reads in progress', advice: 'Poll lists less often' },
+  long_reads: {
+    ...inNodePool('long_reads'),
+    unit: 'long reads in progress',
+    advice: 'Poll lists and crowded locks less often',
+  },
   audit_lines: {
     ...inNodePool('audit_lines'),
     unit: 'audit events in ten seconds',

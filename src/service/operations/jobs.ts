@@ -8,7 +8,7 @@ import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
 import { ok } from '../core/responder.ts'
 import { cursorOf, pageLimit, pageOf, sequenceAfter } from './inputs.ts'
 import { operation } from './operation.ts'
-import { fittingPage } from './pages.ts'
+import { fittingPage, shortPage } from './pages.ts'
 import type { Call } from './operation.ts'
 import { readablePage, showPauseField, showRun } from './views.ts'
 
@@ -54,11 +54,13 @@ export const readJob = operation({
   responses: { ok: api.JobView },
   view: (call) => {
     const page = { after: sequenceAfter('runs', call.query.cursor), limit: pageLimit(call.query.limit) }
-    return (state) => {
-      const { next, schedule, ...job } = fittingPage(page.limit, {
+    return (state, isLong) => {
+      const listed = (isLong ? fittingPage : shortPage)(page.limit, {
         read: (limit) => views.viewJob(state, asLockName(call.params.lock), { ...page, limit }),
-        rowsOf: (listed) => listed.runs,
+        rowsOf: ({ runs }) => runs,
       })
+      if (listed === 'long') return listed
+      const { next, schedule, ...job } = listed
       const runs = job.runs.map((run) => showRun(run, call))
       const scheduled = scheduleField({ schedule, isPaused: job.pause !== undefined }, call)
       return ok({ ...job, runs, ...scheduled, ...showPauseField(job, call), cursor: cursorOf('runs', next) })

@@ -10,7 +10,7 @@ import type { PageRequest } from './inputs.ts'
 import { findDeadlocks } from '../../lockfsm/views/deadlocks.ts'
 import { listFolders } from '../../lockfsm/views/folders.ts'
 import { operation } from './operation.ts'
-import { fittingPage } from './pages.ts'
+import { fittingPage, isShort, shortPage } from './pages.ts'
 import { readablePage, showBlockers, showHolders, showMultiLockWaiter, showPauseField, showWaiter } from './views.ts'
 
 export const checkToken = operation({
@@ -38,11 +38,13 @@ export const readLock = operation({
   responses: { ok: api.LockView },
   view: (call) => {
     const after = lockPositionAfter(call.query.cursor)
-    return (state) => {
-      const { next, ...lock } = fittingPage(pageLimit(call.query.limit), {
+    return (state, isLong) => {
+      const page = (isLong ? fittingPage : shortPage)(pageLimit(call.query.limit), {
         read: (limit) => views.viewLock(state, asLockName(call.params.lock), { after, limit }),
         rowsOf: sideBySide,
       })
+      if (page === 'long') return page
+      const { next, ...lock } = page
       const queue = lock.queue.map((wait) => showWaiter(wait, call))
       const waitingForSeveral = lock.waitingForSeveral?.map((wait) => showMultiLockWaiter(wait, call))
       return ok({
@@ -118,7 +120,7 @@ export const readRequest = operation({
   query: api.RequestReadQuery,
   responses: { ok: api.RequestView },
   errors: ['not_found'],
-  view: (call) => (state) => {
+  view: (call) => (state, isLong) => {
     const address = requestAddress(call.params, call.query)
     const request = views.viewRequest(state, address, call.auth.identity)
     if (request === null) {
@@ -126,7 +128,8 @@ export const readRequest = operation({
       return { problem: { code: 'not_found', detail, requestId: address.requestId } }
     }
     const view = { lock: address.lock, ...request }
-    if (request.state === 'waiting') return ok({ ...view, blockedBy: showBlockers(request.blockedBy, call) })
-    return ok(view)
+    if (request.state !== 'waiting') return ok(view)
+    if (!isLong && !isShort(request.blockedBy)) return 'long'
+    return ok({ ...view, blockedBy: showBlockers(request.blockedBy, call) })
   },
 })

@@ -13,6 +13,7 @@ import { InvalidRequest } from '../core/rejections.ts'
 import { ok } from '../core/responder.ts'
 import { operation } from './operation.ts'
 import type { Call } from './operation.ts'
+import { isShort } from './pages.ts'
 import { showPause } from './views.ts'
 
 export const pause = operation({
@@ -92,11 +93,12 @@ export const listPauses = operation({
   requires: { permission: 'read', on: 'someLock' },
   query: api.ReadQuery,
   responses: { ok: api.PausesView },
-  view: (call) => (state) => {
+  view: (call) => (state, isLong) => {
     const { permissions } = call.auth
     const readable = views.listPauses(state, ({ name, isPrefix }) =>
       isPrefix ? permissions.within('read', name).length > 0 : permissions.on('read', name),
     )
+    if (!isLong && !isShort(readable)) return 'long'
     return ok({ pauses: readable.map((each) => showPause(each, call)) })
   },
 })

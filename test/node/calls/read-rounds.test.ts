@@ -180,3 +180,19 @@ t.test('when the node stops, all waiting reads are refused', async (t) => {
   harness.confirm(1000, 1, 1)
   t.equal(harness.results.length, 2)
 })
+
+t.test('L5 the reads of one round yield to the event loop when they have taken a slice', async (t) => {
+  const { host, rounds } = new Harness()
+  let count = 0
+  const ready = (): void => {
+    count += 1
+    host.time += responsePace.sliceMs
+  }
+  for (let index = 0; index < 3; index++) rounds.read({ ready, noLeader: () => {} }, 0)
+  rounds.flush(0)
+  rounds.confirmed(1000, asIndex(5), asIndex(5))
+  t.same(
+    sampleTurns(host, () => count),
+    [1, 2, 3],
+  )
+})

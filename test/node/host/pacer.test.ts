@@ -56,3 +56,24 @@ t.test('run acts at once up to stepsMax per turn, and never overtakes a queued a
   pacer.flush()
   t.same(done, [1, 2, 3, 4, 5, 6, 7])
 })
+
+t.test('L5 timed actions run at once until they have taken a slice, and the others wait for later turns', async (t) => {
+  const host = new ManualHost()
+  const pacer = new Pacer(host, { share: 1, sliceMs: 10, stepsMax: 1000 })
+  let count = 0
+  const runMany = (actions: number, costMs: number): void => {
+    for (let index = 0; index < actions; index++)
+      pacer.runTimed(() => {
+        count += 1
+        host.time += costMs
+      })
+  }
+  runMany(6, 5)
+  t.same(
+    sampleTurns(host, () => count),
+    [2, 4, 6],
+  )
+  pacer.nextTurn()
+  runMany(500, 0)
+  t.equal(count, 506)
+})
