@@ -133,7 +133,8 @@ const rows = {
   request_mismatch: {
     status: 422,
     title: 'Request mismatch',
-    meaning: 'this request id was used before with different content: use a new id',
+    meaning:
+      'this request id was used before with different content: use a new id. For a cancellation, name the lock and the session of the request',
   },
   lock_held: {
     status: 423,

@@ -273,7 +273,10 @@ export const BreakResponse = Type.Object({
   holders: Holders,
 })
 const GivenUp = Type.Optional(
-  Type.Boolean({ description: 'true if the lock belonged to a run, which was given up because `outcome` was missing' }),
+  Type.Boolean({
+    description:
+      'true if the lock belonged to a run, which was given up because a release with this token had no `outcome`',
+  }),
 )
 export const ReleaseResponse = Type.Object({
   lock: Type.String(),
@@ -287,7 +290,10 @@ export const ReleaseResponse = Type.Object({
     }),
   ),
   late: Type.Optional(
-    Type.Boolean({ description: 'true if the lock had already been lost, but its run is still recorded as done' }),
+    Type.Boolean({
+      description:
+        'true if the lock had already been lost, or released without an outcome, but its run is still recorded as done',
+    }),
   ),
   givenUp: GivenUp,
 })

@@ -87,6 +87,12 @@ const parts = {
     wait(table, 16 * scale, () => ({ lock, session }))
     return () => [{ kind: 'revokeRenewals', session, reason: null }]
   },
+  omittedSession(table, { prefix: lock, scale }) {
+    const session = sessionNamed(table.open(day))
+    hold(table, 16 * scale, () => ({ lock, session, mode: 'shared' }))
+    wait(table, 16 * scale, () => ({ lock, session }))
+    return () => [{ kind: 'cancelRequest', lock: lockNamed(lock), session: null, requestId: asRequestId('unknown') }]
+  },
   standbys(table, { prefix: lock, scale }) {
     const { token } = table.hold({ lock, once: 'tonight', ttlMs: day })
     wait(table, 16 * scale, () => ({ lock, once: 'tonight' }))

@@ -7,6 +7,7 @@ import type { ModelRequest, ExpectedResult } from './model-records.ts'
 interface RunAttempt {
   readonly grant: ModelRequest
   how: 'done' | 'failed' | 'lost' | 'late' | 'givenUp'
+  readonly lackedOutcome: boolean
 }
 
 export class RunModel {
@@ -33,7 +34,7 @@ export class RunModel {
   end(grant: ModelRequest, how: RunAttempt['how']): void {
     const isKnown = grant.isUsed || grant.attempts.length > 0
     if (grant.options.once === null || (how === 'lost' && !isKnown)) return
-    this.made.push({ grant, how })
+    this.made.push({ grant, how, lackedOutcome: how === 'givenUp' })
     this.takeSequence()
   }
 
@@ -45,6 +46,18 @@ export class RunModel {
       this.takeSequence()
     }
     return made.how === 'late'
+  }
+
+  /** The state of the run that this token has released without an outcome, or null if there is no such run. */
+  givenUpBy(token: number): RunAttempt['how'] | null {
+    return this.made.find(({ grant, lackedOutcome }) => lackedOutcome && grant.token === token)?.how ?? null
+  }
+
+  finishGivenUp(token: number): void {
+    const made = this.made.find(({ grant, how }) => how === 'givenUp' && grant.token === token)
+    if (made === undefined) return
+    made.how = 'late'
+    this.takeSequence()
   }
 
   forget({ lock, run }: ForgetRuns): ExpectedResult {

@@ -26,7 +26,7 @@ export function startCooldown(state: LockState, grant: Request, endedBy: GrantEn
   const until = asClusterTime(Math.max(grant.since + minHoldMs, state.time + delayMs))
   if (until <= state.time) return null
   const cooldown = createCooldown(state, grant, until)
-  addHolder(cooldown)
+  addHolder(state, cooldown)
   state.sessionless.set(cooldown.id, cooldown)
   state.held += 1
   trackCreation(state, cooldown)

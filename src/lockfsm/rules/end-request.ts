@@ -44,6 +44,7 @@ import { removeFromJob } from '../state/jobs.ts'
 import { endRunAttempt, settledRunRejection } from './runs.ts'
 import type { ReportedOutcome } from './runs.ts'
 import { awaitedLocks, isFreeFor, namesOf, removeMultiLockWait } from './multi-lock.ts'
+import { unindexInSession } from './session-requests.ts'
 import { unlistRevoked, notifySession } from './taken-grants.ts'
 
 /** Removes a waiter from its queue and rejects each of its attempts. It writes no tombstone. */
@@ -93,7 +94,7 @@ export function endGrant(
   const reason = givenReason ?? reasonOf(grant, endedBy)
   const token = tokenOf(grant)
   const lock = grant.lock
-  removeHolder(grant)
+  removeHolder(state, grant)
   state.held -= 1
   unschedule(state.deadlines, grant)
   trackEnd(state, grant)
@@ -189,6 +190,7 @@ export function findTombstoneForLock(
 
 export function leaveQueue(state: LockState, wait: Request): void {
   removeWait(state, wait)
+  unindexInSession(state, wait)
   if (wait.options.others !== null) return removeMultiLockWait(state, wait)
   wait.lock.queue.remove(queueIndexOf(wait.lock, wait))
   trackQueue(state, wait.lock)

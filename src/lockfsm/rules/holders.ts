@@ -20,6 +20,7 @@ import { hasRequestEnded } from '../state/deadlines.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { takeToken } from '../state/state.ts'
 import type { LockOptions } from '../state/lock-options.ts'
+import { indexInSession, unindexInSession } from './session-requests.ts'
 import type { ApplyContext } from './work-budget.ts'
 import { scanCost, spend } from './work-budget.ts'
 
@@ -74,7 +75,7 @@ export function isCooldown({ id }: Pick<Request, 'id'>): boolean {
 }
 
 /** Adds a request that has a token to the holders of its lock. */
-export function addHolder(request: Request): void {
+export function addHolder(state: LockState, request: Request): void {
   const { lock, options } = request
   if (options.mode === 'exclusive') {
     assert(lock.holder === null && lock.group === null, 'an exclusive lock has one holder')
@@ -90,6 +91,7 @@ export function addHolder(request: Request): void {
     revocableFrom: 0,
   }
   addOrdered(lock.group.grants, request)
+  indexInSession(state, request)
   lock.group.permits += options.permits
   if (isCooldown(request)) lock.group.cooldowns += 1
 }
@@ -97,7 +99,7 @@ export function addHolder(request: Request): void {
 const hasLowerToken = (a: Request, b: Request): boolean => tokenOf(a) < tokenOf(b)
 
 /** Removes a grant from the holders of its lock. */
-export function removeHolder(grant: Request): void {
+export function removeHolder(state: LockState, grant: Request): void {
   const { lock } = grant
   const { group } = lock
   if (group === null) {
@@ -105,6 +107,7 @@ export function removeHolder(grant: Request): void {
     return
   }
   deleteOrdered(group.grants, grant)
+  unindexInSession(state, grant)
   if (isCooldown(grant)) group.cooldowns -= 1
   group.permits -= grant.options.permits
   if (group.grants.size === 0) lock.group = null

@@ -27,6 +27,7 @@ export const multiLockLimits = {
   awaitedMax: 50_000,
 } as const
 
+/** It sorts before every character that a client can use in an id. */
 const partMark = '+'
 const noWaits: readonly MultiLockWait[] = []
 
@@ -148,6 +149,12 @@ export function createPart(state: LockState, request: Request, lock: Lock, index
 
 export function partId(requestId: RequestId, index: number): RequestId {
   return asRequestId(`${requestId}${partMark}${index + 1}`)
+}
+
+/** Returns the id of the request to which a part belongs. */
+export function wholeRequestId(id: RequestId): RequestId {
+  const markAt = id.indexOf(partMark)
+  return markAt === -1 ? id : asRequestId(id.slice(0, markAt))
 }
 
 export function isExtraPart({ id }: Pick<Request, 'id'>): boolean {

@@ -90,6 +90,7 @@ export function addRun(state: LockState, run: RunRecord): void {
   countRun(state, run, 1)
   if (job.requests.has(run.name)) countRequestedRun(state, run, 1)
   if (isInBackoff(state, run)) addOrdered(jobs.backoffs, run)
+  if (run.givenUpBy !== null) jobs.givenUp.set(run.givenUpBy, run)
   reindexRun(state, job, run)
   for (const newest of newestBefore) reindexRun(state, job, newest)
 }
@@ -108,6 +109,7 @@ export function forgetRun(state: LockState, run: RunRecord): void {
   countRun(state, run, -1)
   if (job.requests.has(run.name)) countRequestedRun(state, run, -1)
   deleteOrdered(jobs.backoffs, run)
+  if (run.givenUpBy !== null) jobs.givenUp.delete(run.givenUpBy)
   reindexRun(state, job, run)
   if (wasNewest) protectNewestRuns(state, job)
   if (!changes.runs.delete(run)) changes.forgottenRuns.push(run)

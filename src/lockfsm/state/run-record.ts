@@ -36,6 +36,8 @@ export interface RunRecord {
   readonly jobSucceededAt: number
   /** The token of the run's first recorded attempt, even from before the run was forgotten; null if that is `token`. */
   readonly firstToken: Token | null
+  /** From version 12 on: the token of the latest attempt that was released without an outcome, or null. */
+  readonly givenUpBy: Token | null
 }
 
 export interface RunFailure extends Pick<RunRecord, 'attempt' | 'owner' | 'endedAt' | 'endedBy'> {

@@ -34,10 +34,12 @@
 //                     jobs: a job's latest run is never evicted; a release without an outcome gives the run up
 //                     a pause shortens an earlier one only on request, and can name one lock that ends in `*` or `/`
 //                     a cluster that is bootstrapped at this version starts its counters from the clock
+//   12       3.0.0    a cancellation without a session reports that a session has a request with its id
+//                     jobs: a repeated release reports that it gave the run up, and can still complete it
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
-export const newestClusterVersion = asClusterVersion(11)
+export const newestClusterVersion = asClusterVersion(12)
 
 /**
  * The oldest cluster version at which this release serves commands. Lower versions exist only in stored data: the lock
@@ -74,4 +76,6 @@ export const since = {
   hiddenUnclaimedGrants: asClusterVersion(11),
   lastingLatestRuns: asClusterVersion(11),
   explicitOutcomes: asClusterVersion(11),
+  checkedCancellations: asClusterVersion(12),
+  lateOutcomes: asClusterVersion(12),
 } as const

@@ -18,7 +18,7 @@ import { metadataText, requestAddress, requestIdOf, sessionOrNull } from './inpu
 import { operation } from './operation.ts'
 import type { Backend, Call } from './operation.ts'
 import { firstRenewalMs } from './renewal-times.ts'
-import { resultOf } from './results.ts'
+import { omittedSession, resultOf } from './results.ts'
 
 type AcquireCall = Call<unknown, unknown, Static<typeof api.AcquireBody>>
 type ReleaseCall = Call<Static<typeof api.LockParams>, unknown, Static<typeof api.ReleaseBody>>
@@ -133,8 +133,11 @@ export const cancelRequest = operation({
   responses: { ok: api.CancelResponse },
   errors: ['session_unknown', 'request_mismatch', 'quota_exceeded'],
   command: ({ params, query }) => ({ kind: 'cancelRequest', ...requestAddress(params, query) }),
-  result: (outcome, call) =>
-    outcome.kind === 'requestCancelled' ? ok({ lock: call.params.lock, ...outcome }) : resultOf(outcome, call),
+  result: (outcome, call) => {
+    if (outcome.kind !== 'requestCancelled') return resultOf(outcome, call)
+    const { lock, requestId } = call.params
+    return outcome.isInSession === true ? { problem: omittedSession(requestId) } : ok({ lock, ...outcome })
+  },
 })
 
 export const downgradeLock = operation({

@@ -76,7 +76,7 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
 }
 
 function releasedBody({ lock, token, repeated, late, givenUp }: ReleaseResult): object {
-  if (givenUp !== undefined) return { lock, token, released: true, givenUp }
+  if (givenUp !== undefined) return { lock, token, released: true, repeated, givenUp }
   if (late !== undefined) return { lock, token, released: true, late }
   return repeated === undefined ? { lock, token, released: true } : { lock, token, released: true, repeated }
 }
@@ -126,6 +126,11 @@ function inParentheses(reason: string | undefined): string {
 export const notOwner: ProblemDetails = {
   code: 'not_owner',
   detail: 'nothing was done: this belongs to another identity, and the caller lacks the operate permission for it',
+}
+
+export function omittedSession(requestId: string): ProblemDetails {
+  const detail = `nothing was canceled: request ${requestId} belongs to a session, in which it still waits for or holds the lock. Add ?session= with the id of that session`
+  return { code: 'request_mismatch', detail, requestId, field: 'session' }
 }
 
 const howItEnded: Readonly<Record<EndedBy, string>> = {

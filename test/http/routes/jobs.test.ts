@@ -177,6 +177,17 @@ t.test('a run that is released without an outcome is given up, until an operator
   }
 })
 
+t.test('a repeated release reports that the run was given up, and the outcome done still completes it', async (t) => {
+  const lock = 'forgetful'
+  const token = tokenOf(await acquire(app, lock, { once: 'run' }))
+  t.same((await release(app, lock, { token })).body, { lock, token, released: true, givenUp: true })
+  t.same((await release(app, lock, { token })).body, { lock, token, released: true, repeated: true, givenUp: true })
+  const together = await post(app, '/v1/locks/release', { locks: [{ lock, token }] })
+  t.same(together.body, { released: [{ lock, token, repeated: true, givenUp: true }], stale: [] })
+  t.same((await release(app, lock, { token, outcome: 'done' })).body, { lock, token, released: true, late: true })
+  t.match((await acquire(app, lock, { once: 'run' })).body, { code: 'already_done' })
+})
+
 t.test('a release without an outcome does not complete a run whose lock was lost', async (t) => {
   const token = tokenOf(await acquire(app, 'broken', { once: 'run' }))
   await post(app, '/v1/locks/broken/break', {})

@@ -88,7 +88,7 @@ t.test('DELETE of a request under another lock changes nothing', async (t) => {
 t.test('DELETE finds a request in a session only if it names that session', async (t) => {
   const session = await openSession(app)
   const token = tokenOf(await acquire(app, 'in-session', { session, requestId: 'x' }))
-  t.same((await remove(app, '/v1/locks/in-session/requests/x')).body, { lock: 'in-session', state: 'none' })
+  isProblem(t, await remove(app, '/v1/locks/in-session/requests/x'), 'request_mismatch', { field: 'session' })
   t.match((await get(app, '/v1/locks/in-session')).body, { holders: [{ token }] })
   t.same((await remove(app, `/v1/locks/in-session/requests/x?session=${session}`)).body, {
     lock: 'in-session',
@@ -101,3 +101,17 @@ t.test('DELETE finds a request in a session only if it names that session', asyn
     state: 'none',
   })
 })
+
+t.test(
+  'a cancellation that omits the session of its request is rejected, and one that names it succeeds',
+  async (t) => {
+    tokenOf(await acquire(app, 'omitted'))
+    const session = await openSession(app)
+    const requestId = 'omitted-0123456789'
+    t.equal((await acquire(app, 'omitted', { session, requestId, waitMs: 60_000, pollMs: 0 })).status, 202)
+    const url = `/v1/locks/omitted/requests/${requestId}`
+    isProblem(t, await remove(app, url), 'request_mismatch', { field: 'session', requestId, detail: /\?session=/ })
+    t.same((await remove(app, `${url}?session=${session}`)).body, { lock: 'omitted', state: 'withdrawn' })
+    t.same((await remove(app, url)).body, { lock: 'omitted', state: 'none' })
+  },
+)

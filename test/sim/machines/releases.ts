@@ -7,8 +7,8 @@ import { newestClusterVersion, oldestServedVersion } from '../../../src/lockfsm/
 import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 
-export const previousRelease: ReleaseInfo = { release: '1.3.0', maxVersion: oldestServedVersion }
-export const newestRelease: ReleaseInfo = { release: '2.0.0', maxVersion: newestClusterVersion }
+export const previousRelease: ReleaseInfo = { release: '2.0.0', maxVersion: oldestServedVersion }
+export const newestRelease: ReleaseInfo = { release: '3.0.0', maxVersion: newestClusterVersion }
 
 export class ReleasePicker {
   readonly #timeline: Timeline

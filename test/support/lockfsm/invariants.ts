@@ -3,7 +3,7 @@
 // ones itself. This file has the checks that span all sessions and requests, and invariants/ has the others by subject.
 import { assert } from '../../../src/base/assert.ts'
 import { checkEndedTokens, checkTombstones } from './invariants/dedup.ts'
-import { checkIndex } from './invariants/indexes.ts'
+import { checkIndex, checkOrdered } from './invariants/indexes.ts'
 import { checkJobs } from './invariants/jobs.ts'
 import { checkBacklog, checkLock, checkMultiLockWaits, checkPauses, checkQuarantine } from './invariants/locks.ts'
 import { checkRequest, checkSession } from './invariants/requests.ts'
@@ -28,6 +28,10 @@ export function checkState(state: LockState): void {
   checkBytes(state, requests)
   checkMultiLockWaits(state, requests)
   checkBacklog(state, requests)
+  const indexed = requests.filter(
+    ({ session, lock, token }) => session !== null && (token === null || lock.group !== null),
+  )
+  checkOrdered(state.sessionRequests, indexed, 'exactly the waiters and shared holders of sessions are indexed')
   checkIndex(state.locksByName, state.locks)
   checkIndex(state.sessionsBySequence, state.sessions)
   checkDeadlines(state, requests)

@@ -81,6 +81,9 @@ function checkRunIndexes(state: LockState): void {
   const runs = jobs.flatMap((job) => [...job.runsByName.values()])
   const inBackoff = runs.filter((run) => isInBackoff(state, run))
   checkOrdered(backoffs, inBackoff, 'exactly the runs in backoff are listed')
+  const givenUp = runs.filter(({ givenUpBy }) => givenUpBy !== null)
+  const isListed = (run: RunRecord): boolean => run.givenUpBy !== null && state.jobs.givenUp.get(run.givenUpBy) === run
+  assert(givenUp.every(isListed) && state.jobs.givenUp.size === givenUp.length, 'a token finds the run that it gave up')
   checkEvictableRuns(state, jobs)
   const requestedBytes = bytesOfRuns(jobs.flatMap(requestedRuns))
   assert(historyBytes === bytesOfRuns(runs) - requestedBytes + jobs.length * costs.job, 'the history is counted')
