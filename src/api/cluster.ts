@@ -171,7 +171,7 @@ export const ClusterView = Type.Object({
     Type.Boolean({
       description:
         "false from the node's start until it has applied its log again, which needs a leader. Meanwhile `version`, " +
-        '`totals` and `memory` are absent, and `upgrade` and `quarantine` are unknown. Absent before release 2.0.0',
+        '`totals` and `memory` are absent, and `upgrade` and `quarantine` are unknown',
     }),
   ),
   version: Type.Optional(

@@ -318,7 +318,7 @@ export const LockView = Type.Object({
     orNull(
       Type.String({
         description:
-          'cursor for the next page of all three lists, to each of which `limit` applies; null on the last page. Absent before release 2.0.0',
+          'cursor for the next page of all three lists, to each of which `limit` applies; null on the last page',
       }),
     ),
   ),

@@ -10,7 +10,7 @@ import { asIndex, firstClusterVersion } from '../../src/base/ids.ts'
 import type { IdentitiesRecord } from '../../src/lockfsm/state/identities.ts'
 import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
-import { newestClusterVersion, oldestServedVersion } from '../../src/lockfsm/state/version.ts'
+import { oldestServedVersion } from '../../src/lockfsm/state/version.ts'
 import type { UnstampedCommand } from '../../src/node/commands/submission.ts'
 import { Pacer } from '../../src/node/host/pacer.ts'
 import type { StoredIdentities } from '../../src/node/stored-identities.ts'
@@ -115,18 +115,6 @@ t.test(
     t.equal(cluster.barriers, 0, 'a node that has the version needs no barrier')
   },
 )
-
-t.test('a feature is rejected only if the cluster still lacks its version after a read barrier', async (t) => {
-  const { app, commands, cluster } = await serveLagging(t)
-  const pause = () => post(app, '/v1/pauses', { scope: 'a*', exact: true })
-  cluster.catchUp = null
-  isProblem(t, await pause(), 'no_leader')
-  cluster.catchUp = {}
-  isProblem(t, await pause(), 'invalid_request', { detail: /needs cluster version 11, and this cluster has 10/ })
-  cluster.catchUp = { version: newestClusterVersion }
-  await pause()
-  t.match(commands, [{ kind: 'pause' }])
-})
 
 t.test('an anonymous holder can renew at a node that has not applied its grant yet', async (t) => {
   const { app, commands, cluster } = await serveLagging(t, { isGuarded: true })

@@ -1,4 +1,4 @@
-// Running clusters at the oldest served version and below it: members of 1.3.0, which this release accepts, and of 1.0.0,
+// Running clusters at the oldest served version and below it: members of 2.0.0, which this release accepts, and of 1.3.0,
 // which it rejects.
 import { rmSync } from 'node:fs'
 import t from 'tap'
@@ -10,8 +10,8 @@ import type { Build } from './builds.ts'
 import { MixedCluster } from './mixed-cluster.ts'
 import type { Member } from './mixed-cluster.ts'
 
-const previous = releaseOf('1.3.0')
-const tooOld = releaseOf('1.0.0')
+const previous = releaseOf('2.0.0')
+const tooOld = releaseOf('1.3.0')
 const options = { isSecure: false, flags: { ...stableLeader, 'finalize-after-ms': '86400000' } }
 
 async function hold(member: Member): Promise<number> {
@@ -43,7 +43,7 @@ async function replaceDisk(member: Member, build: Build, through: Member): Promi
   await member.ready()
 }
 
-/** n2 leads a cluster of 1.3.0 that is still at the version of 1.0.0, and n1 has just started with this release. */
+/** n2 leads a cluster of 2.0.0 that is still at the version of 1.3.0, and n1 has just started with this release. */
 async function upgradeUnfinalized(t: Test): Promise<{ cluster: MixedCluster; token: number }> {
   const cluster = await MixedCluster.start(t, tooOld, options)
   await cluster.restartAll(previous)
@@ -51,11 +51,11 @@ async function upgradeUnfinalized(t: Test): Promise<{ cluster: MixedCluster; tok
   const token = await hold(cluster.member(1))
   await cluster.member(0).stop()
   cluster.member(0).start(current)
-  await untilUnready(cluster.member(0), /n2, runs Holdfast 1\.3\.0 at cluster version 9.*holdfast finalize-upgrade/)
+  await untilUnready(cluster.member(0), /n2, runs Holdfast 2\.0\.0 at cluster version 10.*holdfast finalize-upgrade/)
   return { cluster, token }
 }
 
-t.test('a disk is replaced with either release in the middle of an upgrade from 1.3.0', async (t) => {
+t.test('a disk is replaced with either release in the middle of an upgrade from 2.0.0', async (t) => {
   const cluster = await MixedCluster.start(t, previous, options)
   const upgraded = cluster.member(0)
   const waiting = cluster.member(1)
@@ -76,10 +76,10 @@ t.test('a disk is replaced with either release in the middle of an upgrade from 
     }
   }
   for (const { node } of cluster.members) t.notMatch(node.log, /invalid data/)
-  t.equal(await replaced.version(), 10)
+  t.equal(await replaced.version(), 11)
 })
 
-t.test('a node beside members of 1.0.0 names their release and the remedy, and can be rolled back', async (t) => {
+t.test('a node beside members of 1.3.0 names their release and the remedy, and can be rolled back', async (t) => {
   const cluster = await MixedCluster.start(t, tooOld, options)
   const first = cluster.member(0)
   const second = cluster.member(1)
@@ -87,7 +87,7 @@ t.test('a node beside members of 1.0.0 names their release and the remedy, and c
   const token = await hold(second)
   await first.stop()
   first.start(current)
-  const remedy = /n2 runs Holdfast 1\.0\.0, but .*upgrade every node to 1\.3\.0.*finalize-upgrade.*or stop all nodes/
+  const remedy = /n2 runs Holdfast 1\.3\.0, but .*upgrade every node to 2\.0\.0.*finalize-upgrade.*or stop all nodes/
   await untilUnready(first, remedy)
   const explains = (member: Member, event: string): boolean =>
     member.node.log.split('\n').some((line) => line.includes(event) && remedy.test(line))
@@ -98,7 +98,7 @@ t.test('a node beside members of 1.0.0 names their release and the remedy, and c
   await checkHeld(t, first, token)
 })
 
-t.test('a quorum with this release leaves a member of 1.0.0 behind, which returns once it is upgraded', async (t) => {
+t.test('a quorum with this release leaves a member of 1.3.0 behind, which returns once it is upgraded', async (t) => {
   const cluster = await MixedCluster.start(t, tooOld, options)
   const first = cluster.member(0)
   const second = cluster.member(1)
@@ -107,22 +107,22 @@ t.test('a quorum with this release leaves a member of 1.0.0 behind, which return
   for (const member of [first, second]) await member.node.kill()
   for (const member of [first, second]) member.start(current)
   await first.ready()
-  t.equal(await first.version(), 10)
+  t.equal(await first.version(), 11)
   await checkHeld(t, first, token)
-  await until('the old member learns why', async () => last.node.log.includes('n3 runs Holdfast 1.0.0'))
+  await until('the old member learns why', async () => last.node.log.includes('n3 runs Holdfast 1.3.0'))
   await last.switchTo(current)
   await checkHeld(t, last, token)
-  t.equal(await last.version(), 10, 'version 11 waits for its finalization')
+  t.equal(await last.version(), 11, 'version 12 waits for its finalization')
 })
 
-t.test('a node of an unfinalized cluster serves after finalize-upgrade, and can return to 1.3.0', async (t) => {
+t.test('a node of an unfinalized cluster serves after finalize-upgrade, and can return to 2.0.0', async (t) => {
   const { cluster, token } = await upgradeUnfinalized(t)
   const first = cluster.member(0)
   const second = cluster.member(1)
   const rejection = await first.post('/v1/locks/other/acquire')
   t.match(rejection, { status: 503, body: { code: 'no_leader', detail: /finalize-upgrade/ } })
   await checkHeld(t, second, token)
-  t.equal(await second.version(), 9)
+  t.equal(await second.version(), 10)
   await until('it is finalized', async () => (await first.post('/v1/cluster/finalize-upgrade')).status === 200)
   await first.ready()
   await checkHeld(t, first, token)
@@ -130,9 +130,9 @@ t.test('a node of an unfinalized cluster serves after finalize-upgrade, and can 
   await checkHeld(t, first, token)
 })
 
-t.test('an unfinalized cluster goes to version 10 under its old leader once a quorum runs this release', async (t) => {
+t.test('an unfinalized cluster goes to version 11 under its old leader once a quorum runs this release', async (t) => {
   const { cluster, token } = await upgradeUnfinalized(t)
   await cluster.member(2).switchTo(current)
-  await cluster.reachesVersion(10)
+  await cluster.reachesVersion(11)
   await checkHeld(t, cluster.member(0), token)
 })

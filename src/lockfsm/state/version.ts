@@ -43,9 +43,10 @@ export const newestClusterVersion = asClusterVersion(12)
 
 /**
  * The oldest cluster version at which this release serves commands. Lower versions exist only in stored data: the lock
- * table replays them, and the leader then upgrades the cluster to this one.
+ * table replays them, and the leader then upgrades the cluster to this one. It must be below the newest version, because
+ * that is how a node tells the members with this release from the others (src/node/operators/finalizations.ts).
  */
-export const oldestServedVersion = asClusterVersion(10)
+export const oldestServedVersion = asClusterVersion(11)
 
 /** The first cluster version that has each feature. */
 export const since = {
@@ -69,7 +70,6 @@ export const since = {
   lostGroups: asClusterVersion(7),
   scheduleExpressions: asClusterVersion(9),
   fairEviction: asClusterVersion(10),
-  exactPauses: asClusterVersion(11),
   keptPauses: asClusterVersion(11),
   clockCounters: asClusterVersion(11),
   lastingSessionGrants: asClusterVersion(11),

@@ -14,7 +14,7 @@ export function explainOldPeer({ node, releaseInfo }: Handshake, ours: ReleaseIn
   }
   return (
     `${peer}, but Holdfast ${ours.release} needs members that support cluster version ${oldestServedVersion}. First ` +
-    'upgrade every node to 1.3.0 and run `holdfast finalize-upgrade`, or stop all nodes and start them with ' +
+    'upgrade every node to 2.0.0 and run `holdfast finalize-upgrade`, or stop all nodes and start them with ' +
     ours.release
   )
 }

@@ -1,8 +1,7 @@
 // The rules for the read barrier (thesis §6.4). A node's lock table can lag behind the log, so the node must conclude
 // nothing from what the table lacks, such as a cluster version or a lock without an owner. A check that depends on such a
 // fact returns `needsBarrier`, before the call has had any effect. The service then waits for the barrier, and starts the
-// call again. Only calls that would be rejected, or that reach a cluster that is not finalized, pay for it.
-import type { ClusterVersion } from '../../base/ids.ts'
+// call again. Only calls that would be rejected pay for it.
 import { oldestServedVersion } from '../../lockfsm/state/version.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 import { clusterVersion, whyNotReady, whyNotServed } from './node-status.ts'
@@ -15,11 +14,6 @@ export type NeedsBarrier = typeof needsBarrier
 export function requestBarrier(node: ServedNode): NeedsBarrier {
   if (node.replica?.fitness.canStartRequests !== true) throw new NotReady(whyNotReady(node))
   return needsBarrier
-}
-
-/** Whether the cluster may have this version although the lock table does not. */
-export function isVersionUncertain(node: ServedNode, version: ClusterVersion, isPastBarrier: boolean): boolean {
-  return clusterVersion(node) < version && !isPastBarrier
 }
 
 /** Null if the cluster has a version at which this release serves commands. Throws NotReady if it has not. */

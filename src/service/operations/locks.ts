@@ -7,11 +7,7 @@ import { asLockName, asToken } from '../../base/ids.ts'
 import type { Acquire, Release, ReleaseFailed, Unstamped } from '../../lockfsm/state/command.ts'
 import type { GrantResult } from '../../lockfsm/state/outcome.ts'
 import type { RunOptions } from '../../lockfsm/state/lock-options.ts'
-import { since } from '../../lockfsm/state/version.ts'
 import { addressedLock } from '../auth/permissions.ts'
-import { isVersionUncertain, requestBarrier } from '../core/barrier.ts'
-import type { NeedsBarrier } from '../core/barrier.ts'
-import { clusterVersion } from '../core/node-status.ts'
 import { InvalidRequest } from '../core/rejections.ts'
 import { ok } from '../core/responder.ts'
 import { metadataText, requestAddress, requestIdOf, sessionOrNull } from './inputs.ts'
@@ -281,7 +277,7 @@ function runOf(body: AcquireCall['body'], backend: Backend): RunOptions | null {
   return { run: once, maxAttempts, attempt: 0, at, retryMs, mustConfirm: confirm, keep }
 }
 
-function releaseCommand({ params, body, backend, isPastBarrier }: ReleaseCall): Release | ReleaseFailed | NeedsBarrier {
+function releaseCommand({ params, body }: ReleaseCall): Release | ReleaseFailed {
   const { outcome, cause = null } = body
   const lock = asLockName(params.lock)
   const token = asToken(body.token)
@@ -289,13 +285,7 @@ function releaseCommand({ params, body, backend, isPastBarrier }: ReleaseCall): 
   if (outcome === 'failed' || outcome === 'interrupted')
     return { kind: 'releaseFailed', lock, token, session, cause, isInterrupted: outcome === 'interrupted' }
   if (cause !== null) throw new InvalidRequest('cause', 'is allowed only with the outcome `failed` or `interrupted`')
-  if (outcome !== undefined) return { kind: 'release', lock, token, session, lacksOutcome: undefined }
-  const { node } = backend
-  // A node that is ready trusts its own version, or every release would wait for the leader during an upgrade.
-  const isReady = node.replica?.fitness.canStartRequests === true
-  if (!isReady && isVersionUncertain(node, since.explicitOutcomes, isPastBarrier)) return requestBarrier(node)
-  const lacksOutcome = clusterVersion(node) >= since.explicitOutcomes || undefined
-  return { kind: 'release', lock, token, session, lacksOutcome }
+  return { kind: 'release', lock, token, session, lacksOutcome: outcome === undefined || undefined }
 }
 
 function checkDistinct(names: readonly string[]): void {

@@ -22,12 +22,12 @@ t.test('a new cluster on the current release has the newest version, and there i
 
 t.test('a failed finalization names the member that blocks the upgrade, and what to do', async (t) => {
   const n3 = asNodeId('n3')
-  const old = { release: '1.3.0', maxVersion: oldestServedVersion }
+  const old = { release: '2.0.0', maxVersion: oldestServedVersion }
   const cases: readonly (readonly [FinalizeResult, code: ErrorCode, detail: RegExp])[] = [
     [
       { kind: 'missing', member: n3, releaseInfo: old, isConnected: true },
       'upgrade_incomplete',
-      /n3 runs Holdfast 1\.3\.0/,
+      /n3 runs Holdfast 2\.0\.0/,
     ],
     [
       {

@@ -17,7 +17,7 @@ export function handshakeFrom(node: NodeId, { epoch = 1, diskId = 'i' } = {}): H
     httpUrl: `http://${node}`,
     disk: { term: asTerm(0), lastIndex: asIndex(0) },
     bootstrap,
-    releaseInfo: { release: '1.3.0', maxVersion: oldestServedVersion },
+    releaseInfo: { release: '2.0.0', maxVersion: oldestServedVersion },
     now: null,
     address: null,
     memberSince: asIndex(0),

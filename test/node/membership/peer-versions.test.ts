@@ -9,8 +9,8 @@ import { handshakeFrom } from './handshakes.ts'
 const n1 = asNodeId('n1')
 const n2 = asNodeId('n2')
 const n3 = asNodeId('n3')
-const older: ReleaseInfo = { release: '1.3.0', maxVersion: asClusterVersion(10) }
-const newer: ReleaseInfo = { release: '2.0.0', maxVersion: asClusterVersion(11) }
+const older: ReleaseInfo = { release: '2.0.0', maxVersion: asClusterVersion(11) }
+const newer: ReleaseInfo = { release: '3.0.0', maxVersion: asClusterVersion(12) }
 const waitMs = 600_000
 
 /** The view of n1, which runs the newer release, on n2 and n3. */
@@ -38,13 +38,13 @@ t.test(
     harness.meet(n2, older)
     harness.meet(n3, newer)
     harness.now = 2 * waitMs
-    t.equal(harness.due, null, 'n2 runs 1.3.0')
+    t.equal(harness.due, null, 'n2 runs 2.0.0')
     harness.meet(n2, newer)
     harness.now += waitMs - 1
     t.equal(harness.due, null)
     t.equal(harness.peerVersions.dueInMs(older.maxVersion), 1)
     harness.now += 1
-    t.equal(harness.due, 11)
+    t.equal(harness.due, 12)
     t.equal(harness.peerVersions.due(newer.maxVersion), null, 'there is nothing newer')
   },
 )
@@ -59,7 +59,7 @@ t.test('a member that rolls back blocks the upgrade, and upgrading it again rest
   harness.meet(n3, newer)
   t.equal(harness.due, null)
   harness.now += waitMs
-  t.equal(harness.due, 11)
+  t.equal(harness.due, 12)
 })
 
 t.test('a member that only restarts does not restart the waiting period', async (t) => {
@@ -67,7 +67,7 @@ t.test('a member that only restarts does not restart the waiting period', async 
   for (const member of [n2, n3]) harness.meet(member, newer)
   harness.now = waitMs
   harness.meet(n3, newer)
-  t.equal(harness.due, 11)
+  t.equal(harness.due, 12)
 })
 
 t.test('H40 an unreachable member blocks the upgrade, because it may return with the older release', async (t) => {
@@ -78,16 +78,16 @@ t.test('H40 an unreachable member blocks the upgrade, because it may return with
   t.equal(harness.due, null)
   t.equal(harness.peerVersions.dueInMs(older.maxVersion), null)
   harness.cutOff.clear()
-  t.equal(harness.due, 11)
+  t.equal(harness.due, 12)
 })
 
-t.test('a new cluster of newer releases is upgraded immediately, unless a member was seen with 1.3.0', async (t) => {
+t.test('a new cluster of newer releases is upgraded immediately, unless a member was seen with 2.0.0', async (t) => {
   const fresh = new Harness()
   const mixed = new Harness()
   for (const harness of [fresh, mixed]) harness.peerVersions.bootstrapped()
   mixed.meet(n3, older)
   for (const harness of [fresh, mixed]) for (const member of [n2, n3]) harness.meet(member, newer)
-  t.equal(fresh.due, 11)
+  t.equal(fresh.due, 12)
   t.equal(mixed.due, null)
 })
 
@@ -104,14 +104,14 @@ t.test('a member with a new disk must report its release again before the versio
   harness.now = waitMs
   const late = handshakeFrom(n3)
   harness.peerVersions.peerAccepted({ ...late, bootstrap: { ...late.bootstrap, bootstrapped: false } })
-  t.equal(harness.due, 11, 'an introduction of the same disk that arrives late takes nothing back')
+  t.equal(harness.due, 12, 'an introduction of the same disk that arrives late takes nothing back')
   const joining = handshakeFrom(n3, { diskId: 'new' })
   harness.peerVersions.peerAccepted({ ...joining, bootstrap: { ...joining.bootstrap, bootstrapped: false } })
   t.equal(harness.peerVersions.releaseOf(n3), null)
   t.equal(harness.due, null)
   harness.peerVersions.peerAccepted({ ...joining, releaseInfo: newer })
   harness.now += waitMs
-  t.equal(harness.due, 11)
+  t.equal(harness.due, 12)
 })
 
 t.test('an operator can exclude a member that is gone, but not one that is connected', async (t) => {
@@ -123,8 +123,8 @@ t.test('an operator can exclude a member that is gone, but not one that is conne
   t.same(missing([n3]), { member: n3, releaseInfo: older, isConnected: true }, 'n3 still runs')
   harness.cutOff.add(n3)
   t.equal(missing([n3]), null)
-  t.equal(harness.peerVersions.commonVersion([n3]), 11)
-  t.equal(harness.peerVersions.commonVersion(), 10)
+  t.equal(harness.peerVersions.commonVersion([n3]), 12)
+  t.equal(harness.peerVersions.commonVersion(), 11)
 })
 
 t.test('a newly bootstrapped cluster has an upgrade pending, unless a member runs an older release', async (t) => {
@@ -137,25 +137,25 @@ t.test('a newly bootstrapped cluster has an upgrade pending, unless a member run
   t.notOk(harness.peerVersions.isFirstUpgradePending(older.maxVersion))
 })
 
-t.test('a cluster below version 10 goes to 10 at once and no further, even while a member is down', async (t) => {
+t.test('a cluster below version 11 goes to 11 at once and no further, even while a member is down', async (t) => {
   const harness = new Harness()
   harness.meet(n2, newer)
   harness.cutOff.add(n3)
-  for (const version of [1, 9]) t.equal(harness.peerVersions.due(asClusterVersion(version)), 10)
+  for (const version of [1, 10]) t.equal(harness.peerVersions.due(asClusterVersion(version)), 11)
   harness.cutOff.clear()
   harness.meet(n3, newer)
-  t.equal(harness.peerVersions.due(asClusterVersion(9)), 10, 'version 11 keeps its rollback window')
+  t.equal(harness.peerVersions.due(asClusterVersion(10)), 11, 'version 12 keeps its rollback window')
   t.equal(harness.due, null)
 })
 
 t.test(
-  'a cluster that an older leader keeps below version 10 is explained with the release and the remedy',
+  'a cluster that an older leader keeps below version 11 is explained with the release and the remedy',
   async (t) => {
     const harness = new Harness()
     harness.meet(n2, older)
     harness.meet(n3, newer)
-    const why = (leader: NodeId | null): string => harness.peerVersions.whyNotServed(asClusterVersion(9), leader)
-    t.match(why(n2), /n2, runs Holdfast 1\.3\.0 at cluster version 9.*2\.0\.0 needs version 10.*finalize-upgrade/)
+    const why = (leader: NodeId | null): string => harness.peerVersions.whyNotServed(asClusterVersion(10), leader)
+    t.match(why(n2), /n2, runs Holdfast 2\.0\.0 at cluster version 10.*3\.0\.0 needs version 11.*finalize-upgrade/)
     for (const leader of [n1, n3, null]) t.equal(why(leader), 'the cluster is setting its version')
     harness.peerVersions.bootstrapped()
     t.equal(why(n2), 'the cluster is setting its version', 'the leader of a new cluster needs no operator')

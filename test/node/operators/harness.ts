@@ -25,7 +25,7 @@ export class OperatorHarness {
   readonly transfers: Transfers
   readonly replacements: Replacements
   readonly finalizations: Finalizations
-  readonly table = { ...createState(defaultLimits), version: asClusterVersion(10) }
+  readonly table = { ...createState(defaultLimits), version: asClusterVersion(11) }
   readonly peerVersions: PeerVersions
   readonly deps: OperatorDeps
   readonly cutOff = new Set<NodeId>()
@@ -37,7 +37,7 @@ export class OperatorHarness {
       transferRejected: (reason) => this.transfers.rejected(reason),
     })
     const { host, core } = this.cores
-    const releaseInfo = { release: '2.0.0', maxVersion: asClusterVersion(11) }
+    const releaseInfo = { release: '3.0.0', maxVersion: asClusterVersion(12) }
     this.peerVersions = new PeerVersions(
       { self, releaseInfo, finalizeAfterMs: 1000 },
       { now: () => host.now(), members: () => members, isConnected: (member) => !this.cutOff.has(member) },

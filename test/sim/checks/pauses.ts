@@ -25,8 +25,7 @@ export class PauseChecks {
         for (const pauses of [begun, this.#pauses]) pauses.delete(scope)
         continue
       }
-      const mayShorten = state.version < 11 || command.mayShorten === true
-      const earliestEnd = mayShorten ? 0 : ((begun.get(scope) ?? this.#pauses.get(scope))?.end ?? 0)
+      const earliestEnd = command.mayShorten === true ? 0 : ((begun.get(scope) ?? this.#pauses.get(scope))?.end ?? 0)
       begun.set(scope, { name, isPrefix, end: Math.max(earliestEnd, time + (command.durationMs ?? Infinity)) })
     }
     // The events do not tell whether a grant came before or after a pause in the same entry.

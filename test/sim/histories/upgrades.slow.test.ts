@@ -1,7 +1,7 @@
-// Rolling upgrades from 1.3.0, step by step: rollback, finalization, and members that are left behind.
+// Rolling upgrades from 2.0.0, step by step: rollback, finalization, and members that are left behind.
 import t from 'tap'
 import type { ReleaseInfo } from '../../../src/codec/handshake.ts'
-import type { ApiResponse } from '../machines/api.ts'
+import type { ApiRequest, ApiResponse } from '../machines/api.ts'
 import type { Machine } from '../machines/machine.ts'
 import { newestRelease, previousRelease } from '../machines/releases.ts'
 import { Script } from '../world/script.ts'
@@ -39,7 +39,7 @@ function versionOf(script: Script): number {
   return script.world.lockChecks.state.version
 }
 
-t.test('a cluster of 1.3.0 is upgraded, rolled back, upgraded again and finalized while a lock is held', async (t) => {
+t.test('a cluster of 2.0.0 is upgraded, rolled back, upgraded again and finalized while a lock is held', async (t) => {
   const script = bootstrap([previousRelease, previousRelease, previousRelease])
   const { machines } = script.world
   const { token } = script.hold(script.leader, { ttlMs: 600_000 })
@@ -47,7 +47,7 @@ t.test('a cluster of 1.3.0 is upgraded, rolled back, upgraded again and finalize
   restart(script, machines, previousRelease)
   restart(script, machines.slice(1), newestRelease)
   script.advance(2 * finalizeAfterMs)
-  t.equal(versionOf(script), previousRelease.maxVersion, 'one member still runs 1.3.0')
+  t.equal(versionOf(script), previousRelease.maxVersion, 'one member still runs 2.0.0')
 
   restart(script, machines.slice(0, 1), newestRelease)
   script.advance(finalizeAfterMs / 2)
@@ -57,7 +57,7 @@ t.test('a cluster of 1.3.0 is upgraded, rolled back, upgraded again and finalize
   t.equal(script.read(script.follower), token)
 })
 
-t.test('H40 a member that missed the finalization is rejected with 1.3.0 and admitted once upgraded', async (t) => {
+t.test('H40 a member that missed the finalization is rejected with 2.0.0 and admitted once upgraded', async (t) => {
   const script = bootstrap([previousRelease, previousRelease, previousRelease])
   const absent = script.follower
   const others = script.world.machines.filter((machine) => machine !== absent)
@@ -72,7 +72,7 @@ t.test('H40 a member that missed the finalization is rejected with 1.3.0 and adm
   t.equal(script.replicaOf(absent).leader, null)
   t.match(
     script.lines.join('\n'),
-    /rejected this node: other_members.*1\.3\.0, which does not support cluster version 11/,
+    /rejected this node: other_members.*2\.0\.0, which does not support cluster version 12/,
   )
   restart(script, [absent], newestRelease)
   t.equal(script.read(absent), token)
@@ -88,18 +88,20 @@ t.test('a cluster bootstrapped from mixed releases uses their common version at 
   }
 })
 
-t.test('a shorter pause is rejected before the upgrade is finalized, and changes nothing afterward', async (t) => {
+t.test('a cancellation that omits its session succeeds until the upgrade is finalized, and not afterward', async (t) => {
   const script = bootstrap([previousRelease, previousRelease, previousRelease])
-  function pause(durationMs: number) {
+  function call(request: ApiRequest) {
     const responses: ApiResponse[] = []
-    const request = { operation: 'pause', body: { scope: 'jobs/', durationMs } } as const
     script.world.frontend.call(script.follower.id, request, { reply: (response) => responses.push(response) })
     script.until(() => responses.length > 0, 'a response')
     return responses[0]
   }
+  const { session } = Object(call({ operation: 'openSession', body: { ttlMs: 600_000 } })).body
+  const params = { lock: 'members', requestId: script.requestId() }
+  const body = { session, requestId: params.requestId, mode: 'shared' }
+  call({ operation: 'acquireLock', params: { lock: params.lock }, body })
   restart(script, script.world.machines, newestRelease)
-  t.match(pause(600_000), { kind: 'ok' })
-  t.match(pause(1000), { problem: { code: 'invalid_request', detail: /^shorten: / } })
+  t.match(call({ operation: 'cancelRequest', params }), { kind: 'ok', body: { state: 'none' } })
   script.until(() => versionOf(script) === newestRelease.maxVersion, 'the upgrade is finalized', 2 * finalizeAfterMs)
-  t.match(pause(1000), { kind: 'ok', body: { kept: true } })
+  t.match(call({ operation: 'cancelRequest', params }), { problem: { code: 'request_mismatch', field: 'session' } })
 })

@@ -191,7 +191,6 @@ export class World {
       machines: this.machines,
       timeline: this.timeline,
       random: this.#noise.fork('frontend'),
-      clusterVersion: () => this.lockChecks.state.version,
       beginCall: (machine, operation) => this.#beginCall(machine, operation),
     })
     this.frontend.onResponse = (from, { kind, index = 0 }) => this.trace.response(from, kind, index)
