@@ -139,6 +139,7 @@ class History {
       jobFailures: 0,
       jobSucceededAt: at,
       firstToken: null,
+      givenUpBy: null,
     }
   }
 }

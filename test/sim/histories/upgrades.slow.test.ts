@@ -88,20 +88,23 @@ t.test('a cluster bootstrapped from mixed releases uses their common version at 
   }
 })
 
-t.test('a cancellation that omits its session succeeds until the upgrade is finalized, and not afterward', async (t) => {
-  const script = bootstrap([previousRelease, previousRelease, previousRelease])
-  function call(request: ApiRequest) {
-    const responses: ApiResponse[] = []
-    script.world.frontend.call(script.follower.id, request, { reply: (response) => responses.push(response) })
-    script.until(() => responses.length > 0, 'a response')
-    return responses[0]
-  }
-  const { session } = Object(call({ operation: 'openSession', body: { ttlMs: 600_000 } })).body
-  const params = { lock: 'members', requestId: script.requestId() }
-  const body = { session, requestId: params.requestId, mode: 'shared' }
-  call({ operation: 'acquireLock', params: { lock: params.lock }, body })
-  restart(script, script.world.machines, newestRelease)
-  t.match(call({ operation: 'cancelRequest', params }), { kind: 'ok', body: { state: 'none' } })
-  script.until(() => versionOf(script) === newestRelease.maxVersion, 'the upgrade is finalized', 2 * finalizeAfterMs)
-  t.match(call({ operation: 'cancelRequest', params }), { problem: { code: 'request_mismatch', field: 'session' } })
-})
+t.test(
+  'a cancellation that omits its session succeeds until the upgrade is finalized, and not afterward',
+  async (t) => {
+    const script = bootstrap([previousRelease, previousRelease, previousRelease])
+    function call(request: ApiRequest) {
+      const responses: ApiResponse[] = []
+      script.world.frontend.call(script.follower.id, request, { reply: (response) => responses.push(response) })
+      script.until(() => responses.length > 0, 'a response')
+      return responses[0]
+    }
+    const { session } = Object(call({ operation: 'openSession', body: { ttlMs: 600_000 } })).body
+    const params = { lock: 'members', requestId: script.requestId() }
+    const body = { session, requestId: params.requestId, mode: 'shared' }
+    call({ operation: 'acquireLock', params: { lock: params.lock }, body })
+    restart(script, script.world.machines, newestRelease)
+    t.match(call({ operation: 'cancelRequest', params }), { kind: 'ok', body: { state: 'none' } })
+    script.until(() => versionOf(script) === newestRelease.maxVersion, 'the upgrade is finalized', 2 * finalizeAfterMs)
+    t.match(call({ operation: 'cancelRequest', params }), { problem: { code: 'request_mismatch', field: 'session' } })
+  },
+)
