@@ -18,30 +18,42 @@ const grantsPerStep = 10
 /** The pause of each client between its operations, unless the test waits for grants. Every call costs a TLS handshake. */
 const idlePauseMs = 250
 
-type Acquire = (client: LockClient, name: string) => Promise<Lock | undefined>
-
-const holders: Readonly<Record<string, Acquire>> = {
-  exclusive: (client, name) => client.acquire(name),
-  session: async (client, name) => (await client.session()).acquire(name),
-  election: (client, name) => client.elect(name).elected(),
-  shared: (client, name) => client.acquire(name, { mode: 'shared' }),
-  semaphore: (client, name) => client.acquire(name, { limit: 3, permits: 2 }),
-  'multi-lock': async (client, name) => (await client.acquireAll([name, `${name}-2`])).locks[0],
-  job: (client, name) => client.acquire(name, { once: 'today' }),
-  partition: holdPartition,
-  paused: holdPaused,
+interface Holding {
+  readonly lock: Lock | undefined
+  /** Absent if closing the client releases the lock. */
+  readonly release?: () => Promise<unknown>
 }
 
-async function holdPaused(client: LockClient, name: string): Promise<Lock> {
-  const lock = await client.acquire(name)
-  await client.pause(name)
-  return lock
+const holders: Readonly<Record<string, (client: LockClient, name: string) => Promise<Holding>>> = {
+  exclusive: async (client, name) => holdingOf(await client.acquire(name)),
+  session: async (client, name) => ({ lock: await (await client.session()).acquire(name) }),
+  async election(client, name) {
+    const election = client.elect(name)
+    return { lock: await election.elected(), release: () => election.resign() }
+  },
+  shared: async (client, name) => holdingOf(await client.acquire(name, { mode: 'shared' })),
+  semaphore: async (client, name) => holdingOf(await client.acquire(name, { limit: 3, permits: 2 })),
+  async 'multi-lock'(client, name) {
+    const multiLock = await client.acquireAll([name, `${name}-2`])
+    return { lock: multiLock.locks[0], release: () => multiLock.release() }
+  },
+  async job(client, name) {
+    const lock = await client.acquire(name, { once: 'today' })
+    return { lock, release: () => lock.release({ outcome: 'done' }) }
+  },
+  partition: (client, group) =>
+    new Promise((resolve) =>
+      client.partitions(group, 1, ({ lock, signal }) => (resolve({ lock }), once(signal, 'abort'))),
+    ),
+  async paused(client, name) {
+    const lock = await client.acquire(name)
+    await client.pause(name)
+    return holdingOf(lock)
+  },
 }
 
-function holdPartition(client: LockClient, group: string): Promise<Lock> {
-  return new Promise((resolve) =>
-    client.partitions(group, 1, ({ lock, signal }) => (resolve(lock), once(signal, 'abort'))),
-  )
+function holdingOf(lock: Lock): Holding {
+  return { lock, release: () => lock.release() }
 }
 
 /** Also returns if the lock is lost. */
@@ -76,10 +88,13 @@ export async function underLoad(
   await using client = new LockClient({ ...cluster.clientOptions, ttlMs: cluster.ttlMs })
   const record = recorder('holder')
   const held: Lock[] = []
+  const holdings: Holding[] = []
   for (const [kind, acquire] of Object.entries(holders)) {
     const name = `load-${kind}`
     const askedAt = instant()
-    const lock = await acquire(client, name)
+    const holding = await acquire(client, name)
+    holdings.push(holding)
+    const { lock } = holding
     if (lock === undefined) throw new Error(`${name} was not granted`)
     history.push({ kind: 'asks', call: name, lock: pathOf(lock), client: 'holder', at: askedAt })
     record({ kind: 'granted', call: name, token: lock.token, until: instant() + lock.remainingMs() })
@@ -120,5 +135,6 @@ export async function underLoad(
     t.equal(body['valid'], true, 'the cluster agrees')
   }
   t.same(checkHistory(history), [], `the history of ${grants()} grants is linearizable`)
+  for (const holding of holdings) await holding.release?.()
   t.same((await client.close()).unconfirmed, [], 'the client has released its locks')
 }
