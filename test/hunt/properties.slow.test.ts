@@ -2,7 +2,7 @@ import t from 'tap'
 import { propertyFiles, propertySearch, titlePattern } from './properties.ts'
 
 const plain = "t.test('plain', async (t) => {\n  t.pass()\n})\n"
-const body = 'async () => {\n  fc.assert(property)\n}'
+const body = 'async () => {\n  await fc.assert(property)\n}'
 
 t.test('only the tests with a property are selected, by the start of their titles', async (t) => {
   const source = `${plain}t.test('a (b)', ${body})\n${plain}t.test(\n  \`S1: \${count} runs\`,\n  ${body},\n)\n`

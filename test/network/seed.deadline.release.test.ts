@@ -10,4 +10,4 @@ const [program = '', ...args] = inNamespaces([fromRoot('test/network/search.ts')
 const obstacle = whyNoNamespaces()
 const skip = obstacle === null ? false : `it needs Linux namespaces and nftables: ${obstacle}`
 
-t.spawn(program, args, { skip, timeout }, 'every client keeps its lock while one node with a quorum is reachable')
+void t.spawn(program, args, { skip, timeout }, 'every client keeps its lock while one node with a quorum is reachable')

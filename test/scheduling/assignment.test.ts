@@ -28,7 +28,9 @@ function assigneesIn({ maxes, holders }: World): number[] {
 
 const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b, 0)
 const countsOf = ({ maxes, holders }: World) => maxes.map((_, id) => holders.filter((holder) => holder === id).length)
-const check = (property: (world: World) => void) => fc.assert(fc.property(worlds, property), { numRuns: 1000 })
+async function check(property: (world: World) => void): Promise<void> {
+  await fc.assert(fc.property(worlds, property), { numRuns: 1000 })
+}
 
 t.test('every partition is assigned while there is capacity, and no member exceeds its maximum', async () => {
   await check(({ maxes, holders }) => {

@@ -83,7 +83,7 @@ t.test('a holder that is cut off has stopped before its revoked lock passes on',
     const partition = cluster.partition([client])
     await revoke(name)
     t.ok(await cluster.until(operator.withLock(name, () => lock.signal.aborted)), name)
-    partition.heal()
+    void partition.heal()
   }
 })
 

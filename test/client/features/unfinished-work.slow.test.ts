@@ -70,7 +70,7 @@ for (const [name, use] of Object.entries(uses)) {
     const { cluster, client, signal, isHeld, finish } = await startWork(t, use)
     const outage = cluster.partition([client])
     await cluster.until(once(signal, 'abort'))
-    outage.heal()
+    void outage.heal()
     await cluster.advance(50)
     t.ok(await isHeld())
     finish()
