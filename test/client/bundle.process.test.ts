@@ -36,7 +36,7 @@ t.test('all entry points share one client, whether they are imported or required
   t.ok(cluster.client() instanceof LockClient)
   await t.rejects(cluster.client().acquire(''), HoldfastError)
   for (const name of ['client', 'guard', 'otel', 'testing'])
-    t.same(Object.keys(require(`holdfast/${name}`)), Object.keys(await import(`../../src/${name}/index.js`)), name)
+    t.same(Object.keys(require(`holdfast/${name}`)), Object.keys(await import(`../../src/${name}/index.ts`)), name)
 })
 
 t.test('classes and functions have their own names, which logs and snapshots show', async (t) => {

@@ -76,7 +76,8 @@ t.teardown(async () => {
 })
 
 t.test('npx holdfast in a clone that is built does not build it again', async (t) => {
-  const builtAt = () => statSync(join(root, 'build/src/client/renewal/worker-text.js')).mtimeMs
+  // npm's build always writes the CommonJS copy again.
+  const builtAt = () => statSync(join(root, 'build/cjs/package.json'), { throwIfNoEntry: false })?.mtimeMs
   const before = builtAt()
   t.match(await run('npx', ['holdfast', '--version']), { code: 0 })
   t.equal(builtAt(), before)

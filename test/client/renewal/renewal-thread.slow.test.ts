@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { fromRoot, root } from '../../support/checkout.ts'
+import { fromRoot } from '../../support/checkout.ts'
 import { hangWorkerThread } from '../../support/processes/hang-thread.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import { copyClient } from '../deployed.ts'
@@ -19,7 +19,6 @@ import type { LeaseManager, LeaseHandle, Lease } from '../../../src/client/renew
 
 const program = pathToFileURL(fromRoot('src/client/renewal/renewal-thread.ts')).href
 const { workerLeaseManager }: typeof RenewalThread = await import(program)
-const packing = await import(pathToFileURL(join(root, 'scripts/pack/worker-text.mjs')).href)
 
 interface Renewal {
   readonly path: string | undefined
@@ -199,10 +198,7 @@ for (const source of ['file', 'embedded code'])
     copyClient(deployed)
     if (source === 'file')
       writeFileSync(join(deployed, 'client/renewal/worker-text.js'), 'export const workerText = null')
-    else {
-      await packing.writeWorkerText(join(deployed, 'client'))
-      rmSync(join(deployed, 'client/renewal/renewal-program.js'))
-    }
+    else rmSync(join(deployed, 'client/renewal/renewal-program.js'))
     const module: typeof RenewalThread = await import(join(deployed, 'client/renewal/renewal-thread.js'))
     const warnings = t.capture(process, 'emitWarning')
     const leases = module.workerLeaseManager({ endpoints: [await new Renewals().listen()], followLeader: true })
