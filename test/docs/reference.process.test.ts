@@ -1,31 +1,26 @@
-// Checks that the generated pages in docs/reference match the code. With UPDATE=1 it rewrites them.
+// Checks that the generated pages in docs/reference match the code.
 import t from 'tap'
 import type { Test } from 'tap'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../support/checkout.ts'
-import { cliPage } from './reference/cli.ts'
-import { configurationPage } from './reference/configuration.ts'
-import { Declarations } from './reference/declarations.ts'
-import { errorsPage } from './reference/errors.ts'
-import { httpApiPage } from './reference/http-api.ts'
-import { recordExamples } from './reference/http-examples.ts'
-import { metricsPage, scrapeProcess } from './reference/metrics.ts'
-import { nodeApiPage } from './reference/node-api.ts'
+import { pagesFromDeclarations, pagesFromFlags, pagesFromNodes } from '../../scripts/reference/pages.ts'
+import type { Pages } from '../../scripts/reference/pages.ts'
+import { build, root } from '../support/checkout.ts'
 
 t.setTimeout(300_000)
+build()
 
 /** `expected` are parts of the page, so that a generator which loses its input cannot pass after an update. */
-function checkPage(t: Test, name: string, generated: string, expected: readonly (string | RegExp)[]): void {
+function checkPage(t: Test, pages: Pages, name: string, expected: readonly (string | RegExp)[]): void {
   const file = join(root, 'docs/reference', name)
-  if (process.env['UPDATE'] === '1') writeFileSync(file, generated)
-  t.equal(readFileSync(file, 'utf8'), generated, `${name} is up to date; UPDATE=1 rewrites it`)
+  const generated = pages[name]
+  t.equal(readFileSync(file, 'utf8'), generated, `${name} is up to date; npm run docs:reference rewrites it`)
   for (const part of expected) t.match(generated, part)
 }
 
 t.test('the HTTP API and metrics pages match running nodes', async (t) => {
-  const [recording, scraped] = await Promise.all([recordExamples(), scrapeProcess(t)])
-  checkPage(t, 'http-api.md', httpApiPage(recording), [
+  const pages = await pagesFromNodes()
+  checkPage(t, pages, 'http-api.md', [
     '### GET /v1/jobs/{lock}',
     '| `Holdfast-Api` | request |',
     '| `holders` | array of [Holder](#holder) |',
@@ -38,7 +33,7 @@ t.test('the HTTP API and metrics pages match running nodes', async (t) => {
     '423 `lock_held`',
     'HTTP/1.1 423 Locked',
   ])
-  checkPage(t, 'metrics.md', metricsPage([recording.metrics, scraped]), [
+  checkPage(t, pages, 'metrics.md', [
     '| `holdfast_call_queue_seconds` | histogram | `call` |',
     '| `holdfast_certificate_expires_timestamp_seconds` | gauge | `port` |',
     '| `holdfast_peer_connected` | gauge | `peer` |',
@@ -46,8 +41,8 @@ t.test('the HTTP API and metrics pages match running nodes', async (t) => {
 })
 
 t.test('the Node.js API and errors pages match the declarations', async (t) => {
-  using declarations = new Declarations()
-  checkPage(t, 'node-api.md', nodeApiPage(declarations), [
+  const pages = pagesFromDeclarations()
+  checkPage(t, pages, 'node-api.md', [
     '#### `LockClient.withLock()`',
     '### Function: guardedTransaction',
     '#### `TestCluster.start()`',
@@ -56,7 +51,7 @@ t.test('the Node.js API and errors pages match the declarations', async (t) => {
     '- From [`AcquireOptions`](#interface-acquireoptions): every member',
     "type Mode = 'exclusive' | 'permits' | 'shared'",
   ])
-  checkPage(t, 'errors.md', errorsPage(declarations), [
+  checkPage(t, pages, 'errors.md', [
     '| `outcome_unknown` | 503 |',
     '| `lock_lost` |',
     '| `memory_full` |',
@@ -65,12 +60,13 @@ t.test('the Node.js API and errors pages match the declarations', async (t) => {
 })
 
 t.test('the CLI and configuration pages match the flags', async (t) => {
-  checkPage(t, 'cli.md', cliPage(), [
+  const pages = pagesFromFlags()
+  checkPage(t, pages, 'cli.md', [
     '## holdfast tls cert',
     '| `--endpoints <list>` |',
     '| `--ttl <duration>` |',
     'These flags work as in [`holdfast run`](#holdfast-run): `--ttl <duration>`',
     'HOLDFAST_TOKEN',
   ])
-  checkPage(t, 'configuration.md', configurationPage(), ['| `--peer-ca` | `HOLDFAST_PEER_CA` |'])
+  checkPage(t, pages, 'configuration.md', ['| `--peer-ca` | `HOLDFAST_PEER_CA` |'])
 })

@@ -2,14 +2,15 @@
 import t from 'tap'
 import { lstatSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { scrapeProcess } from '../docs/reference/metrics.ts'
+import { scrapeProcess } from '../../scripts/reference/scrape.ts'
 import { acquire, eventually, get, lockPath, post } from '../support/http/calling.ts'
 import { startOneMember } from '../support/http/one-member.ts'
-import { root } from '../support/checkout.ts'
+import { build, root } from '../support/checkout.ts'
 
 const directory = join(root, 'docs/monitoring')
 
-const withTls = await scrapeProcess(t)
+build()
+const withTls = await scrapeProcess()
 
 /** Returns the names of all series that a node exports after serving a queued acquire. */
 async function seriesOfNode(): Promise<ReadonlySet<string>> {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { unknownVariableWarnings } from '../../src/server/unknown-variables.ts'
-import { clientVariables } from '../docs/reference/configuration.ts'
+import { clientVariables } from '../../scripts/reference/configuration.ts'
 
 const warningsFor = (...names: string[]) =>
   unknownVariableWarnings(Object.fromEntries(names.map((name) => [name, 'secret'])))

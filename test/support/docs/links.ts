@@ -1,6 +1,7 @@
 // Finds dead links in Markdown pages, in the repository or in an unpacked package.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { anchorOf } from '../../../scripts/reference/markdown.ts'
 import { root } from '../checkout.ts'
 
 interface Link {
@@ -31,14 +32,6 @@ export function deadLinks(directory: string, pages = pagesIn(directory)): readon
   return pages.flatMap((page) =>
     manual.linksOf(directory, page).flatMap((link) => (isAlive(link) ? [] : `${page}: ${link.link}`)),
   )
-}
-
-/** The anchor that GitHub gives to a heading. */
-export function anchorOf(heading: string): string {
-  return heading
-    .toLowerCase()
-    .replaceAll(/[^\p{L}\p{N}_\- ]/gu, '')
-    .replaceAll(' ', '-')
 }
 
 const anchorsByFile = new Map<string, ReadonlySet<string>>()

@@ -3,11 +3,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { SyntaxKind } from 'typescript/ast'
 import type { Node } from 'typescript/ast'
 import { API, SymbolFlags } from 'typescript/sync'
 import type { Checker, Project, Symbol as TypeScriptSymbol } from 'typescript/sync'
-import { built, root } from '../../support/checkout.ts'
+import { packageFile } from '../../src/base/package-files.ts'
 
 /** One declaration of a symbol, such as one overload. */
 export interface Signature {
@@ -37,7 +38,8 @@ export interface Declaration {
 export const libraries = ['client', 'guard', 'otel', 'testing'] as const
 type Library = (typeof libraries)[number]
 
-const indexOf = (library: Library): string => built(`src/${library}/index.d.ts`)
+const root = fileURLToPath(packageFile('.'))
+const indexOf = (library: Library): string => join(root, `build/src/${library}/index.d.ts`)
 const memberKinds = [
   ...[SyntaxKind.PropertySignature, SyntaxKind.PropertyDeclaration, SyntaxKind.GetAccessor],
   ...[SyntaxKind.MethodSignature, SyntaxKind.MethodDeclaration, SyntaxKind.Constructor],

@@ -1,6 +1,5 @@
 // Turns the schemas of the OpenAPI document into the tables of http-api.md, so that each field is described once.
-import { anchorOf } from '../../support/docs/links.ts'
-import { blocks, code, sentence, table } from './markdown.ts'
+import { anchorOf, blocks, code, sentence, table } from './markdown.ts'
 
 export interface Schema {
   readonly $ref?: string

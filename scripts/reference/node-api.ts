@@ -1,8 +1,7 @@
 // Generates node-api.md from the declarations of the package's entry points.
-import { anchorOf } from '../../support/docs/links.ts'
 import { libraries } from './declarations.ts'
 import type { Declaration, Declarations, Member, Signature } from './declarations.ts'
-import { blocks, code, codeBlock, page, prose, table } from './markdown.ts'
+import { anchorOf, blocks, code, codeBlock, page, prose, table } from './markdown.ts'
 
 const introductions = {
   client:

@@ -1,6 +1,6 @@
 // Generates errors.md from the error codes of the API, the client and the guards, and from the exit codes.
-import { errorRows } from '../../../src/api/errors.ts'
-import { exitCodes as cliExitCodes } from '../../../src/cli/common/exit-codes.ts'
+import { errorRows } from '../../src/api/errors.ts'
+import { exitCodes as cliExitCodes } from '../../src/cli/common/exit-codes.ts'
 import type { Declarations } from './declarations.ts'
 import { code, page, sentence, table } from './markdown.ts'
 

@@ -4,11 +4,11 @@ import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { request, STATUS_CODES } from 'node:http'
 import type { IncomingMessage } from 'node:http'
-import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
-import { TestCluster } from '../../../src/testing/index.ts'
-import { call, tokenIn } from '../../support/processes/http-client.ts'
-import type { HttpResponse } from '../../support/processes/http-client.ts'
-import { until } from '../../support/processes/process-cluster.ts'
+import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
+import { pollUntil } from '../../src/local/machine/polling.ts'
+import { TestCluster } from '../../src/testing/index.ts'
+import { call, tokenIn } from './http-call.ts'
+import type { HttpResponse } from './http-call.ts'
 
 export interface Example {
   readonly method: string
@@ -154,7 +154,7 @@ async function waitInQueue(api: Recorder): Promise<void> {
   const lock = '/v1/locks/contended'
   const token = tokenIn(await api.send(`POST ${lock}/acquire`))
   const waiting = api.send(`POST ${lock}/acquire`, { body: { waitMs: 10_000 } })
-  await until('the request is queued', async () => (await api.send(`GET ${lock}`)).body['queueLength'] === 1)
+  await pollUntil(async () => (await api.send(`GET ${lock}`)).body['queueLength'] === 1)
   await api.send(`POST ${lock}/release`, { body: { token } })
   await waiting
 }

@@ -1,9 +1,8 @@
 // Generates http-api.md from the OpenAPI document of a node and from recorded examples.
-import { anchorOf } from '../../support/docs/links.ts'
 import type { Example, Recording } from './http-examples.ts'
 import { fieldTable, Schemas, SharedFields } from './http-fields.ts'
 import type { RouteFields, Schema } from './http-fields.ts'
-import { blocks, code, codeBlock, page, sentence, table } from './markdown.ts'
+import { anchorOf, blocks, code, codeBlock, page, sentence, table } from './markdown.ts'
 
 interface OpenApiDocument {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>

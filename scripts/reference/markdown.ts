@@ -10,7 +10,7 @@ export function blocks(...parts: readonly (string | readonly string[])[]): strin
 
 /** `source` tells a contributor where to make a change. */
 export function page(title: string, source: string, ...parts: readonly (string | readonly string[])[]): string {
-  const notice = `<!-- Generated from ${source}. To update it, run: UPDATE=1 npm test -- test/docs/reference.process.test.ts -->`
+  const notice = `<!-- Generated from ${source}. To update it, run: npm run docs:reference -->`
   return `${blocks(notice, `# ${title}`, ...parts)}\n`
 }
 
@@ -40,4 +40,12 @@ export function sentence(text = ''): string {
   const trimmed = prose(text.trim())
   const capitalized = trimmed.replace(/^[a-z](?=[a-z'-]*(?:[ ,:;]|$))/, (first) => first.toUpperCase())
   return trimmed === '' || /[.!?]$/.test(trimmed) ? capitalized : `${capitalized}.`
+}
+
+/** The anchor that GitHub gives to a heading. */
+export function anchorOf(heading: string): string {
+  return heading
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N}_\- ]/gu, '')
+    .replaceAll(' ', '-')
 }

@@ -1,13 +1,10 @@
 // Generates cli.md from the commands of the CLI, with the same texts as `--help`.
 import type { Command, Option } from 'commander'
-import { createProgram } from '../../../src/cli/program.ts'
-import { build, root } from '../../support/checkout.ts'
-import { anchorOf } from '../../support/docs/links.ts'
-import { blocks, code, codeBlock, page, sentence, table } from './markdown.ts'
+import { createProgram } from '../../src/cli/program.ts'
+import { anchorOf, blocks, code, codeBlock, page, sentence, table } from './markdown.ts'
 
-build()
 const manPage: { addedHelp(command: Command): { examples: string; remarks: string } } = await import(
-  `${root}scripts/pack/debian/man-page.mjs`
+  import.meta.resolve('../pack/debian/man-page.mjs')
 )
 const program = await createProgram()
 

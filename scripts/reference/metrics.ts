@@ -1,34 +1,5 @@
 // Generates metrics.md from what nodes export at /metrics.
-import type { Test } from 'tap'
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { callCluster } from '../../support/processes/http-client.ts'
-import { freePort, ProcessCluster } from '../../support/processes/process-cluster.ts'
-import { authority, certificate } from '../../support/tls/test-certificates.ts'
 import { code, page, sentence, table } from './markdown.ts'
-
-/** Scrapes a real process with TLS and a Redis port, which has metrics that an in-process node lacks. */
-export async function scrapeProcess(t: Test): Promise<string> {
-  const cluster = await ProcessCluster.prepare(t, 1)
-  const own = await certificate(await authority(), ['127.0.0.1'])
-  const files = { 'http-cert': join(cluster.directory, 'http.crt'), 'http-key': join(cluster.directory, 'http.key') }
-  writeFileSync(files['http-cert'], own.certificate)
-  writeFileSync(files['http-key'], own.key, { mode: 0o600 })
-  const node = cluster.node('n1')
-  node.start({ ...files, 'http-tls': 'accept', redis: `127.0.0.1:${await freePort()}` })
-  await node.ready()
-  // The metrics of jobs have samples only once a run has ended.
-  const { text: grant } = await callCluster(`${node.url}/v1/locks/report/acquire`, { body: { once: 'monday' } })
-  await callCluster(`${node.url}/v1/locks/report/release`, {
-    body: { token: JSON.parse(grant).token, outcome: 'done' },
-  })
-  // Likewise, those of partitions need a group with a worker.
-  const { session } = JSON.parse((await callCluster(`${node.url}/v1/sessions`, { body: {} })).text)
-  await callCluster(`${node.url}/v1/locks/orders%2Fworkers%2F${session}/acquire`, { body: { session } })
-  const { text } = await callCluster(`${node.url}/metrics`, { method: 'GET' })
-  await node.kill()
-  return text
-}
 
 /** Labels appear only in samples, so the scrapes together must have a sample of every labeled metric. */
 export function metricsPage(scrapes: readonly string[]): string {

@@ -1,5 +1,5 @@
 // Generates configuration.md from the flags of a node.
-import { options } from '../../../src/server/flags.ts'
+import { options } from '../../src/server/flags.ts'
 import { code, page, prose, sentence, table } from './markdown.ts'
 
 export const clientVariables = [
