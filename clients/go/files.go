@@ -27,6 +27,7 @@ type source struct {
 	option, path string
 	isPathSecret bool // whether the path may be a misplaced secret that secretPattern misses
 	isPipe       bool // a pipe, such as the shell's <(command), can be read only once
+	isPEM        bool
 	text         string
 }
 
@@ -59,6 +60,11 @@ func (s *source) read() error {
 		return fmt.Errorf("cannot read %s: %w", s.option, errors.Unwrap(err))
 	} else if err != nil {
 		return fmt.Errorf("invalid %s: %w", s.option, err)
+	}
+	if s.isPEM {
+		if err := rejectDER(data); err != nil {
+			return s.invalid(err.Error())
+		}
 	}
 	// UTF-16 without a byte order mark can be valid UTF-8, but has NUL bytes.
 	if !utf8.Valid(data) || slices.Contains(data, 0) {

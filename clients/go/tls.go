@@ -52,7 +52,8 @@ func followCAs(config Config) (reloader[*x509.CertPool], error) {
 	if config.TLS != nil && config.TLS.RootCAs != nil {
 		return nil, errors.New("set either CAFile or TLS.RootCAs, not both")
 	}
-	return followFiles(parseCAs, config.Logger, source{option: caOption, path: config.CAFile})
+	parse := func(files []source) (*x509.CertPool, error) { return parseCAs(files[0], config.Logger) }
+	return followFiles(parse, config.Logger, source{option: caOption, path: config.CAFile, isPEM: true})
 }
 
 // followClientCertificate returns nil if there is no file.
@@ -77,9 +78,9 @@ func followClientCertificate(config Config, endpoints []string) (reloader[*tls.C
 		config.Logger.Warn("holdfast: an environment variable is ignored", "error", err)
 		return nil, nil
 	}
-	sources := []source{{option: clientCertOption, path: config.ClientCertFile}}
+	sources := []source{{option: clientCertOption, path: config.ClientCertFile, isPEM: true}}
 	if config.ClientKeyFile != "" {
-		sources = append(sources, source{option: clientKeyOption, path: config.ClientKeyFile, isPathSecret: true})
+		sources = append(sources, source{option: clientKeyOption, path: config.ClientKeyFile, isPathSecret: true, isPEM: true})
 	}
 	return followFiles(parseClientCertificate, config.Logger, sources...)
 }
