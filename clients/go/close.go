@@ -232,7 +232,7 @@ func listLocks(locks []*Lock) string {
 	const namesMax = 5
 	var names []string
 	for _, lock := range locks {
-		names = append(names, "lock "+lock.Name())
+		names = append(names, "lock "+printable(lock.Name()))
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)

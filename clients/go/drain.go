@@ -65,7 +65,7 @@ func (s *scheduler) awaitRun() {
 	if r == nil {
 		return
 	}
-	run := fmt.Sprintf("run %s of job %s", r.run, s.name)
+	run := fmt.Sprintf("run %s of job %s", r.run, printable(s.name))
 	var limit context.Context = c.draining
 	notice := fmt.Sprintf("holdfast: waiting for %s to finish before stopping. Set Drain to limit this wait", run)
 	if s.drain != nil {

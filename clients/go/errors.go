@@ -3,6 +3,8 @@ package holdfast
 import (
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 )
 
 // The errors of this package wrap these values. Test for them with [errors.Is].
@@ -40,18 +42,20 @@ type LostError struct {
 	// EndedBy says how the grant ended, such as "revoked", "broken" or
 	// "max_hold". It is empty if the client could not find out.
 	EndedBy string
-	// Detail is an explanation for people.
+	// Detail is an explanation for people. It can contain an operator's reason, whose
+	// control characters are escaped only in the error's message.
 	Detail string
 }
 
 func (e *LostError) Error() string {
+	detail := printable(e.Detail)
 	switch {
 	case e.Session == "":
-		return fmt.Sprintf("holdfast: lock %q is lost: %s", e.Lock, e.Detail)
+		return fmt.Sprintf("holdfast: lock %q is lost: %s", e.Lock, detail)
 	case e.Lock == "":
-		return fmt.Sprintf("holdfast: session %s is lost: %s", e.Session, e.Detail)
+		return fmt.Sprintf("holdfast: session %s is lost: %s", e.Session, detail)
 	}
-	return fmt.Sprintf("holdfast: lock %q is lost with session %s: %s", e.Lock, e.Session, e.Detail)
+	return fmt.Sprintf("holdfast: lock %q is lost with session %s: %s", e.Lock, e.Session, detail)
 }
 
 // Is reports whether target is [ErrLost], or [ErrSessionLost] for the loss of a session.
@@ -71,7 +75,7 @@ type APIError struct {
 	endedBy string // with the codes "token_stale" and "session_ended"
 }
 
-func (e *APIError) Error() string { return "holdfast: " + e.Code + ": " + e.Detail }
+func (e *APIError) Error() string { return "holdfast: " + e.Code + ": " + printable(e.Detail) }
 
 // Is reports whether target is the error value for e's code.
 func (e *APIError) Is(target error) bool {
@@ -96,4 +100,18 @@ func asAPIError(err error) *APIError {
 		return apiErr
 	}
 	return new(APIError)
+}
+
+// printable escapes line breaks, terminal controls and direction marks, so that text
+// from a user cannot add lines to a log, or change how it is shown.
+func printable(text string) string {
+	var result strings.Builder
+	for _, r := range text {
+		if strconv.IsGraphic(r) {
+			result.WriteRune(r)
+		} else {
+			result.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return result.String()
 }
