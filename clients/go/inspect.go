@@ -3,7 +3,6 @@ package holdfast
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"iter"
 	"net/http"
@@ -14,11 +13,6 @@ import (
 
 // pageMax is the most entries that a node returns for one request.
 const pageMax = "1000"
-
-var errCannotPage = &compoundError{
-	"holdfast: listing all holders and waiters of a lock needs release 2.0.0 or later: upgrade every node",
-	[]error{errors.ErrUnsupported},
-}
 
 // LockInfo is a snapshot of a lock. It may be outdated as soon as it is read, so
 // it gives no permission to work.
@@ -82,19 +76,7 @@ type lockPage struct {
 	Queue             []Waiter
 	QueueLength       int
 	WaitingForSeveral []Waiter
-	SeveralCount      int
-	Cursor            cursor
-}
-
-// A cursor is null on the last page. Nodes that cannot list a lock in pages omit it.
-type cursor struct {
-	isPresent bool
-	next      string
-}
-
-func (c *cursor) UnmarshalJSON(data []byte) error {
-	c.isPresent = true
-	return json.Unmarshal(data, &c.next)
+	Cursor            string // "" on the last page
 }
 
 // holders leaves out a cooldown, which the API lists as a holder.
@@ -114,13 +96,8 @@ func (p *lockPage) holders() (holders []Holder) {
 	return holders
 }
 
-func (p *lockPage) isTruncated() bool {
-	return p.HolderCount > len(p.Holders) || p.QueueLength > len(p.Queue) || p.SeveralCount > len(p.WaitingForSeveral)
-}
-
 // Inspect returns all holders and waiters of a lock. It reads long lists in pages, between
-// which the lock can change. Nodes before release 2.0.0 list only 100 holders and waiters,
-// so with more, it fails with [errors.ErrUnsupported].
+// which the lock can change.
 func (c *Client) Inspect(ctx context.Context, name string) (LockInfo, error) {
 	if err := checkName(name); err != nil {
 		return LockInfo{}, err
@@ -136,16 +113,11 @@ func (c *Client) Inspect(ctx context.Context, name string) (LockInfo, error) {
 
 func (c *Client) inspect(ctx context.Context, name string) (info LockInfo, err error) {
 	wasShared := false
-	// The first request has no parameters, because older nodes reject them.
-	for query := ""; ; {
+	const first = "?limit=" + pageMax
+	for query := first; ; {
 		page, err := read[lockPage](ctx, c, lockPageCall(name, query))
-		switch isFirst := query == ""; {
-		case !isFirst && asAPIError(err).Code == "invalid_request":
-			return info, errCannotPage
-		case err != nil:
+		if err != nil {
 			return info, err
-		case isFirst && !page.Cursor.isPresent && page.isTruncated():
-			return info, errCannotPage
 		}
 		if len(page.Holders) > 0 && (!wasShared || page.HolderCount == 0) {
 			info.Holders = nil // The lock has changed hands since the previous page.
@@ -155,11 +127,11 @@ func (c *Client) inspect(ctx context.Context, name string) (info LockInfo, err e
 		info.Waiters = append(info.Waiters, page.Queue...)
 		info.MultiLockWaiters = append(info.MultiLockWaiters, page.WaitingForSeveral...)
 		info.QueueLength = page.QueueLength
-		if page.Cursor.next == "" {
+		if page.Cursor == "" {
 			info.dropGrantedWaiters()
 			return info, nil
 		}
-		query = "?limit=" + pageMax + "&cursor=" + queryEscape(page.Cursor.next)
+		query = first + "&cursor=" + queryEscape(page.Cursor)
 	}
 }
 

@@ -1,7 +1,6 @@
 package holdfast
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"testing"
@@ -59,17 +58,8 @@ func TestInspectJoinsThePagesOfALock(t *testing.T) {
 				wantErr(t, err, nil)
 				wantEqual(t, "holders and waiters", describeLists(info.Holders, info.Waiters), test.want)
 				wantEqual(t, "has metadata", info.Holders[0].Metadata != nil, false)
+				wantEqual(t, "first query", f.received("lock")[0].url.RawQuery, "limit=1000")
 			})
-		})
-	}
-}
-
-func TestInspectFailsIfANodeCannotListEverything(t *testing.T) {
-	for _, page := range []object{{"holderCount": 101}, {"queueLength": 101}, {"severalCount": 11}, {"cursor": "rejected"}} {
-		simulate(t, func(t *testing.T, f *fakeCluster) {
-			page["lock"] = "lock"
-			_, err := servePages(f, map[string]object{"lock ": page}).Inspect(t.Context(), "lock")
-			wantErr(t, err, errors.ErrUnsupported)
 		})
 	}
 }

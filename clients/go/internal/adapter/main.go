@@ -363,8 +363,6 @@ func codeOf(err error) any {
 		return nil
 	case errors.As(err, &loss) && loss.Lock == "":
 		return "session_ended"
-	case errors.Is(err, errors.ErrUnsupported):
-		return "invalid_request"
 	case errors.Is(err, holdfast.ErrLost):
 		return "lock_lost"
 	case errors.Is(err, holdfast.ErrClosed):
