@@ -616,6 +616,23 @@ func TestOutageNamesItsCauses(t *testing.T) {
 	})
 }
 
+func TestTheEndOfAnOutageIsLoggedWhileTheOnlyCallStillWaits(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		f.change(func(s *fakeState) { s.holder, s.expiry = "another", time.Now().Add(time.Hour) })
+		c := f.client(Config{}, "a")
+		inBackground(func() error { return c.Lead(t.Context(), "lock", succeed) })
+		recoveries := func() int { return strings.Count(string(f.state().log), "the cluster is available again") }
+		advance(10 * time.Second)
+		f.fail(http.StatusServiceUnavailable, "no_leader", always)
+		advance(10 * time.Second)
+		wantText(t, string(f.state().log), "the cluster is unavailable")
+		wantEqual(t, "recoveries during the outage", recoveries(), 0)
+		f.heal()
+		advance(10 * time.Second)
+		wantEqual(t, "recoveries", recoveries(), 1)
+	})
+}
+
 func TestDenialEndsACall(t *testing.T) {
 	for nodes, want := range map[string]string{"a b c": "ab", "a down": "a"} {
 		simulate(t, func(t *testing.T, f *fakeCluster) {
