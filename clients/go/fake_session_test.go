@@ -29,6 +29,8 @@ type fakeSessionState struct {
 	lost                int
 	taken               []takenGrant
 	isClosed, isRevoked bool
+	lacksTokensRoute    bool // like a node of release 2.0.0
+	padding             int  // the bytes that are added to a read of the whole session
 }
 
 type fakeHold struct {
@@ -99,8 +101,10 @@ func (f *fakeSession) take(lock, endedBy string) {
 func (f *fakeSession) respond(r fakeRequest) (status int, body object, isFaulty bool) {
 	action := r.action
 	switch {
-	case r.url.Path == "/v1/sessions/s-1" && r.method == http.MethodGet:
+	case r.url.Path == "/v1/sessions/s-1/tokens":
 		action = "read"
+	case r.url.Path == "/v1/sessions/s-1" && r.method == http.MethodGet:
+		action = "read all"
 	case r.url.Path == "/v1/sessions/s-1":
 		action = "close"
 	}
@@ -139,12 +143,20 @@ func (s *fakeSessionState) execute(action string, r fakeRequest) (int, object) {
 		body = problem("session_ended", "")
 		body["revoked"] = s.isRevoked
 		return http.StatusGone, body
+	case action == "read" && s.lacksTokensRoute:
+		return http.StatusNotFound, problem("not_found", "")
 	case action == "read":
+		tokens := []int64{}
+		for _, hold := range s.holds {
+			tokens = append(tokens, hold.token)
+		}
+		body["tokens"] = tokens
+	case action == "read all":
 		holds := []grantedLock{}
 		for name, hold := range s.holds {
 			holds = append(holds, grantedLock{name, hold.token})
 		}
-		body["holds"] = holds
+		body["holds"], body["padding"] = holds, strings.Repeat("x", s.padding)
 	case action == "acquire":
 		hold, isHeld := s.holds[lock]
 		if isHeld && hold.requestID != r.RequestID {

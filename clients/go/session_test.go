@@ -157,6 +157,60 @@ func TestASessionNoticesALockThatWasReleasedInItsName(t *testing.T) {
 	})
 }
 
+func TestALargeSessionFindsItsUnlistedLosses(t *testing.T) {
+	for name, node := range map[string]func(*fakeSessionState){
+		"by its tokens":            func(s *fakeSessionState) { s.padding = responseBytesMax },
+		"without the tokens route": func(s *fakeSessionState) { s.lacksTokensRoute = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateSession(t, func(t *testing.T, f *fakeSession, s *Session) {
+				other, taken := acquireIn(t, s, "other"), acquireIn(t, s, "taken")
+				f.change(node)
+				f.take("taken", "")
+				f.fail(http.StatusServiceUnavailable, "read", "read all")
+				pass(5 * sessionTTL)
+				wantErr(t, other.Err(), nil)
+				f.heal()
+				pass(2 * renewalInterval)
+				wantLoss(t, taken.Err(), LostError{Lock: "taken"})
+				wantErr(t, other.Err(), nil)
+				wantErr(t, s.Close(), nil)
+			})
+		})
+	}
+}
+
+func TestASessionThatIsTooLargeToReadIsLost(t *testing.T) {
+	simulateSession(t, func(t *testing.T, f *fakeSession, s *Session) {
+		taken := acquireIn(t, s, "taken")
+		working, finish := startWork(t, s, "other")
+		f.change(func(s *fakeSessionState) { s.lacksTokensRoute, s.padding = true, responseBytesMax })
+		f.take("taken", "")
+		pass(renewalInterval)
+		wantErr(t, taken.Err(), ErrSessionLost)
+		wantText(t, fmt.Sprint(working.Err()), "too large")
+		wantEqual(t, "reads", f.count("read all"), 1)
+		wantEqual(t, "closed under running work", f.state().isClosed, false)
+		wantErr(t, finish(), ErrSessionLost)
+		wantErr(t, s.Close(), ErrSessionLost)
+	})
+}
+
+func TestClosingALostSessionFreesItsLocksOnceItsWorkHasReturned(t *testing.T) {
+	simulateSession(t, func(t *testing.T, f *fakeSession, s *Session) {
+		acquireIn(t, s, "by hand")
+		_, finish := startWork(t, s, "work")
+		f.fail(http.StatusServiceUnavailable)
+		pass(sessionTTL)
+		wantErr(t, s.Close(), ErrSessionLost)
+		f.heal()
+		pass(sessionTTL)
+		wantEqual(t, "held under running work", f.held(), 2)
+		wantErr(t, finish(), ErrSessionLost)
+		wantEqual(t, "held", f.held(), 0)
+	})
+}
+
 func TestNoWorkStartsUnderAGrantThatArrivesAfterItsRevocation(t *testing.T) {
 	simulateSession(t, func(t *testing.T, f *fakeSession, s *Session) {
 		pass(renewalInterval - 100*time.Millisecond)

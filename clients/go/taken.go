@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"sync/atomic"
@@ -120,27 +121,55 @@ func (s *Session) countHeldSince(then time.Time) (count int) {
 	return count
 }
 
-// loseMissingLocks reads the session, and stops the holders of the locks that it lacks.
+// loseMissingLocks stops the holders of the locks that the session no longer has.
 func (s *Session) loseMissingLocks(ctx context.Context) error {
 	// A lock that is granted during the read may be missing from the response.
 	known := slices.Collect(s.allLocks())
-	resp, err := s.client.callWithin(ctx, s.client.timeout, &call{
-		method:  http.MethodGet,
-		path:    sessionPath(s.ID()),
-		cluster: s.lease.grant.cluster,
-		matches: func(r *response) bool { return r.Session == s.ID() && r.Holds != nil },
-	})
+	tokens, err := s.readTokens(ctx)
+	if errors.Is(err, errTooLarge) {
+		// No retry would help, and further renewals would extend the locks that are gone.
+		s.lease.loseUnlessFinished("", "it has lost some of its locks, and the response that says which is too large")
+		return nil
+	}
 	if err != nil {
 		return err
 	}
-	isHeld := make(map[int64]bool, len(resp.Holds))
-	for _, hold := range resp.Holds {
-		isHeld[hold.Token] = true
-	}
+	slices.Sort(tokens)
 	for _, lock := range known {
-		if !isHeld[lock.Token()] {
+		if _, isHeld := slices.BinarySearch(tokens, lock.Token()); !isHeld {
 			lock.loseUnlessFinished("", "its session no longer holds it")
 		}
 	}
 	return nil
+}
+
+// readTokens returns the tokens of all the session's grants.
+func (s *Session) readTokens(ctx context.Context) ([]int64, error) {
+	resp, err := s.read(ctx, "/tokens", func(r *response) bool { return r.Tokens != nil })
+	if err == nil {
+		return resp.Tokens, nil
+	}
+	if asAPIError(err).Code != "not_found" {
+		return nil, err
+	}
+	// A node of release 2.0.0 lacks that route, and can only list the whole session.
+	resp, err = s.read(ctx, "", func(r *response) bool { return r.Holds != nil })
+	if err != nil {
+		return nil, err
+	}
+	var tokens []int64
+	for _, hold := range resp.Holds {
+		tokens = append(tokens, hold.Token)
+	}
+	return tokens, nil
+}
+
+func (s *Session) read(ctx context.Context, subpath string, isComplete func(*response) bool) (*response, error) {
+	return s.client.callWithin(ctx, s.client.timeout, &call{
+		method:        http.MethodGet,
+		path:          sessionPath(s.ID()) + subpath,
+		cluster:       s.lease.grant.cluster,
+		matches:       func(r *response) bool { return r.Session == s.ID() && isComplete(r) },
+		mayBeTooLarge: true,
+	})
 }
