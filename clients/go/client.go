@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,12 +57,12 @@ func New(config Config) (*Client, error) {
 
 func newClient(config Config, now clock, network network) (*Client, error) {
 	config = config.withDefaults()
-	origins, endpointsErr := parseEndpoints(strings.Join(config.Endpoints, ","), config.TLS != nil)
+	origins, endpointsErr := parseEndpoints(config)
 	running := newPhase()
 	key, keyErr := loadKey(running, config)
 	tlsConfig, tlsErr := loadTLS(config, origins)
 	headers, headersErr := loadHeaders(config)
-	if err := cmp.Or(endpointsErr, keyErr, tlsErr, headersErr, inRange("Timeout", config.Timeout, time.Millisecond, day)); err != nil {
+	if err := cmp.Or(keyErr, headersErr, endpointsErr, tlsErr, inRange("Timeout", config.Timeout, time.Millisecond, day)); err != nil {
 		running.end()
 		return nil, fmt.Errorf("holdfast: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"regexp"
 	"slices"
@@ -21,6 +22,10 @@ import (
 type Config struct {
 	// Endpoints are the URLs of all nodes, or the URL of a gateway, which may
 	// have a path prefix. The default is HOLDFAST_ENDPOINTS.
+	//
+	// An endpoint without a scheme uses https if another endpoint does, or if CAFile
+	// or TLS is set. Otherwise it uses http, and a client with a key accepts it only
+	// on loopback.
 	Endpoints []string
 	// Key is an access key or a JWT. KeyFile names a file that contains one,
 	// and that may be replaced at any time. If both are empty, the defaults are
@@ -92,13 +97,14 @@ func (c Config) hasKey() bool { return c.Key != "" || c.KeyFile != "" || c.KeyFu
 
 // parseEndpoints parses URLs that are separated by commas, semicolons or
 // whitespace, as the CLI does. Each result is an origin with its path prefix, if any.
-func parseEndpoints(list string, needsTLS bool) ([]string, error) {
+func parseEndpoints(config Config) ([]string, error) {
+	list, needsTLS := strings.Join(config.Endpoints, ","), config.TLS != nil
 	if strings.Contains(list, "@") {
 		return nil, errors.New("an endpoint cannot have a user name or password: set Key or HOLDFAST_KEY")
 	}
 	// If any entry uses TLS, those without a scheme must not send the key in clear text.
 	scheme := "http"
-	if needsTLS || strings.Contains(strings.ToLower(list), "https://") {
+	if needsTLS || config.CAFile != "" || strings.Contains(strings.ToLower(list), "https://") {
 		scheme = "https"
 	}
 	var origins []string
@@ -109,6 +115,10 @@ func parseEndpoints(list string, needsTLS bool) ([]string, error) {
 		}
 		if needsTLS && isCleartext(origin) {
 			return nil, fmt.Errorf("the endpoint %s would not use the TLS configuration: write https://", origin)
+		}
+		if config.hasKey() && isCleartext(origin) && !strings.Contains(entry, "://") && !isLoopback(origin) {
+			return nil, fmt.Errorf("the endpoint %[1]q has no scheme, and the access key would be sent in clear text: "+
+				"write https://%[1]s, or http://%[1]s on a trusted network", entry)
 		}
 		if !slices.Contains(origins, origin) {
 			origins = append(origins, origin)
@@ -168,6 +178,13 @@ func parseOrigin(address, defaultScheme string) string {
 }
 
 func isCleartext(origin string) bool { return strings.HasPrefix(origin, "http:") }
+
+func isLoopback(endpoint string) bool {
+	address, _ := cutPrefix(endpoint)
+	_, hostAndPort, _ := strings.Cut(address, "://")
+	host, _, _ := net.SplitHostPort(hostAndPort)
+	return host == "localhost" || strings.HasSuffix(host, ".localhost") || net.ParseIP(host).IsLoopback()
+}
 
 // A keySource returns the current key, or "". If that takes longer than patience, it
 // returns the previous one. No error contains a key.

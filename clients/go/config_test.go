@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -120,4 +121,38 @@ func TestInvalidOptions(t *testing.T) {
 		}
 		wantEqual(t, "requests", len(f.state().requests), 0)
 	})
+}
+
+func TestAnEndpointWithoutASchemeNeverGetsAKeyInClearText(t *testing.T) {
+	keyFunc := func(context.Context) (string, error) { return "hf_key", nil }
+	keyFile := writeFile(t, filepath.Join(t.TempDir(), "key"), "hf_key")
+	for _, config := range []Config{{Key: "hf_key"}, {Key: "a.b.c"}, {KeyFile: keyFile}, {KeyFunc: keyFunc}} {
+		for _, endpoint := range []string{"host:7100", "10.0.0.1:7100/locks", "[fd00::1]:7100", "localhost.example:7100", "127.0.0.1.example:7100", "notlocalhost:7100"} {
+			config.Endpoints = []string{"localhost:7100", "http://other:7100", endpoint}
+			_, err := New(config)
+			wantText(t, fmt.Sprint(err), fmt.Sprintf("the endpoint %[1]q has no scheme, and the access key would be sent in clear text: "+
+				"write https://%[1]s, or http://%[1]s on a trusted network", endpoint))
+		}
+	}
+}
+
+func TestTheSchemeOfAnEndpointWithoutOne(t *testing.T) {
+	caFile := writeFile(t, filepath.Join(t.TempDir(), "ca.pem"), encodeCertificate(newCA(t)))
+	for _, test := range []struct {
+		endpoints, key, caFile, want string
+	}{
+		{"host:1", "", "", "http://host:1"},
+		{"http://host:1", "hf_key", "", "http://host:1"},
+		{"LOCALHOST:1 a.localhost:1 127.8.0.1:1/a [::1]:1", "hf_key", "", "http://localhost:1 http://a.localhost:1 http://127.8.0.1:1/a http://[::1]:1"},
+		{"host:1 localhost:1", "hf_key", caFile, "https://host:1 https://localhost:1"},
+		{"host:1 http://other:1", "", caFile, "https://host:1 http://other:1"},
+	} {
+		t.Setenv("HOLDFAST_ENDPOINTS", test.endpoints)
+		t.Setenv("HOLDFAST_KEY", test.key)
+		t.Setenv("HOLDFAST_CA_FILE", test.caFile)
+		c, err := New(Config{})
+		wantErr(t, err, nil)
+		wantEqual(t, "endpoints", strings.Join(c.transport.router.configured, " "), test.want)
+		wantErr(t, c.Close(), nil)
+	}
 }

@@ -29,7 +29,7 @@ func TestHungFilesBlockNoRequestAndFewGoroutines(t *testing.T) {
 	headersFile := writeFile(t, filepath.Join(t.TempDir(), "headers"), "X-Token: a")
 	t.Setenv("HOLDFAST_HEADERS_FILE", headersFile)
 	logs := new(fakeCluster)
-	c, err := New(Config{Endpoints: []string{"a:1"}, KeyFile: keyFile, Logger: slog.New(slog.NewTextHandler(logs, nil))})
+	c, err := New(Config{Endpoints: []string{"http://a:1"}, KeyFile: keyFile, Logger: slog.New(slog.NewTextHandler(logs, nil))})
 	wantErr(t, err, nil)
 	defer c.Close()
 	hangReads(t, keyFile)

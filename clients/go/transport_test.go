@@ -598,7 +598,7 @@ func TestInformationalResponsesAreSkipped(t *testing.T) {
 }
 
 func TestHostHasNoDefaultPort(t *testing.T) {
-	for endpoint, want := range map[string]string{"http://a": "a", "https://a": "a", "a:8080": "a:8080", "http://[::1]": "[::1]"} {
+	for endpoint, want := range map[string]string{"http://a": "a", "https://a": "a", "http://a:8080": "a:8080", "http://[::1]": "[::1]"} {
 		simulate(t, func(t *testing.T, f *fakeCluster) {
 			file := writeFile(t, filepath.Join(t.TempDir(), "ca.pem"), f.newCertificate("a"))
 			c := f.client(Config{Endpoints: []string{endpoint}, CAFile: file})
