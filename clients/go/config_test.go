@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -155,4 +156,21 @@ func TestTheSchemeOfAnEndpointWithoutOne(t *testing.T) {
 		wantEqual(t, "endpoints", strings.Join(c.transport.router.configured, " "), test.want)
 		wantErr(t, c.Close(), nil)
 	}
+}
+
+func TestMetadataIsMeasuredAsANodeMeasuresIt(t *testing.T) {
+	text := strings.Repeat("<&>\u2028", 680) + "abcd" // 4,084 bytes
+	escaped, err := json.Marshal(text)
+	wantErr(t, err, nil)
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c, ctx := f.client(Config{}, "a"), t.Context()
+		for _, value := range []any{text, json.RawMessage(escaped)} {
+			wantErr(t, c.WithLock(ctx, "lock", succeed, Metadata(object{"value": value})), nil)
+			wantErr(t, c.Lead(ctx, "lock", succeed, Value(value)), nil)
+		}
+		for _, request := range f.received("acquire") {
+			wantText(t, string(request.body), `"metadata":{"value":"`+text+`"}`)
+		}
+		wantText(t, fmt.Sprint(c.Lead(ctx, "lock", succeed, Value(text+"e"))), "invalid size of Value 4097")
+	})
 }

@@ -185,7 +185,7 @@ func Value(v any) Option {
 
 // encodeValue returns the metadata of a leader.
 func encodeValue(v any) (json.RawMessage, error) {
-	metadata, err := json.Marshal(map[string]any{"value": v})
+	metadata, err := encodeJSON(map[string]any{"value": v})
 	if err != nil {
 		return nil, fmt.Errorf("invalid Value: %w", err)
 	}
@@ -197,7 +197,7 @@ func encodeValue(v any) (json.RawMessage, error) {
 // a struct or a map. A leader publishes a [Value] instead.
 func Metadata(v any) Option {
 	return func(o *options) (err error) {
-		o.body.Metadata, err = json.Marshal(v)
+		o.body.Metadata, err = encodeJSON(v)
 		if err != nil {
 			return fmt.Errorf("invalid Metadata: %w", err)
 		}
