@@ -1,45 +1,55 @@
-// Downloads the documents of a JWT issuer, through the proxy in `HTTPS_PROXY` unless `NO_PROXY` excludes the host. The
-// issuer's certificate is verified on either route.
+// Downloads the documents of a JWT issuer, directly or through a proxy. The issuer's certificate is verified on either route.
+import { get as getHttp } from 'node:http'
+import type { IncomingMessage } from 'node:http'
+import { get as getHttps } from 'node:https'
+import { text as readText } from 'node:stream/consumers'
 import type { buildConnector } from 'undici'
+import { proxyFor } from './proxy.ts'
 
 const timeoutMs = 3000
 
+interface Download {
+  readonly status: number | undefined
+  readonly text: string
+}
+
 /** Follows no redirect. If there is a proxy, the error names it, without its credentials. */
-export async function download(url: string): Promise<string> {
-  // As in curl, the variable in lower case takes precedence.
-  const variable = (process.env['https_proxy'] || process.env['HTTPS_PROXY'] || '').trim()
-  if (variable === '' || new URL(url).protocol !== 'https:') return readJsonText(await fetch(url, fetchOptions()))
-  const proxy = parseProxy(variable)
+export async function download(address: string): Promise<string> {
+  const url = new URL(address)
+  const proxy = proxyFor(url, process.env)
+  if (proxy === null) return jsonTextOf(url, await downloadDirectly(url))
   try {
-    return await downloadThrough(proxy, url)
+    return jsonTextOf(url, await downloadThrough(proxy.url, url))
   } catch (error) {
-    const advice = `HTTPS_PROXY names the proxy ${proxy.host}, which is used unless NO_PROXY lists ${new URL(url).hostname}`
-    throw new Error(`${describeError(error)}; ${advice}`)
+    throw new Error(`${describeError(error)}; ${proxy.advice}`)
   }
 }
 
-/** No error quotes the variable, which may contain a password. */
-function parseProxy(variable: string): URL {
-  const proxy = URL.parse(variable.includes('://') ? variable : `http://${variable}`)
-  // After a reserved character in the credentials, their beginning is taken for the host, and the rest for a path.
-  if (proxy === null || `${proxy.pathname}${proxy.search}${proxy.hash}` !== '/' || /%(?![\da-f]{2})/i.test(variable))
-    throw new Error('HTTPS_PROXY must be an http or https URL, with percent-encoding for % / \\ ? # in its credentials')
-  return proxy
+/** With `NODE_USE_ENV_PROXY`, `fetch` and the global agents would choose a proxy by rules of their own. */
+async function downloadDirectly(url: URL): Promise<Download> {
+  const get = url.protocol === 'https:' ? getHttps : getHttp
+  // Some firewalls reject a request without these headers.
+  const options = {
+    agent: false,
+    headers: { accept: '*/*', 'user-agent': 'holdfast' },
+    signal: AbortSignal.timeout(timeoutMs),
+  }
+  const response = await new Promise<IncomingMessage>((resolve, reject) =>
+    get(url, options, resolve).on('error', reject),
+  )
+  return { status: response.statusCode, text: await readText(response) }
 }
 
-/**
- * The built-in `fetch` can use a proxy only for the whole process. Loading undici takes about 100 ms, so only nodes with a
- * proxy do it.
- */
-async function downloadThrough(proxy: URL, url: string): Promise<string> {
+/** Loading undici takes about 100 ms, so only nodes with a proxy do it. */
+async function downloadThrough(proxy: URL, url: URL): Promise<Download> {
   const undici = await import('undici')
-  const dispatcher = new undici.EnvHttpProxyAgent({
-    httpsProxy: proxy.href,
-    httpProxy: '',
+  const dispatcher = new undici.ProxyAgent({
+    uri: proxy.href,
     clientFactory: (origin) => new undici.Pool(origin, { connect: withDefaultServerName(undici.buildConnector({})) }),
   })
   try {
-    return await readJsonText(await undici.fetch(url, { dispatcher, ...fetchOptions() }))
+    const response = await undici.fetch(url, { dispatcher, redirect: 'manual', signal: AbortSignal.timeout(timeoutMs) })
+    return { status: response.status, text: await response.text() }
   } finally {
     await dispatcher.destroy()
   }
@@ -53,13 +63,8 @@ function withDefaultServerName(connect: buildConnector.connector): buildConnecto
   return ({ servername: _servername, ...options }, callback) => connect(options, callback)
 }
 
-function fetchOptions(): { redirect: 'error'; signal: AbortSignal } {
-  return { redirect: 'error', signal: AbortSignal.timeout(timeoutMs) }
-}
-
-async function readJsonText(response: Pick<Response, 'url' | 'status' | 'text'>): Promise<string> {
-  const text = await response.text()
-  if (response.status !== 200) throw new Error(`${response.url} responded with status ${response.status}`)
+function jsonTextOf(url: URL, { status, text }: Download): string {
+  if (status !== 200) throw new Error(`${url.origin}${url.pathname} responded with status ${status}`)
   // A proxy that inspects TLS may respond with a page of its own, and then the error must name that proxy.
   JSON.parse(text)
   return text
@@ -69,5 +74,7 @@ export function describeError(error: unknown): string {
   // The message of a JSON syntax error quotes the input, which may be a private key.
   if (error instanceof SyntaxError) return 'they are not JSON'
   if (!(error instanceof Error)) return String(error)
+  // If all addresses of a host fail, only the errors for each address have a message.
+  if (error instanceof AggregateError) return error.errors.map(describeError).join(', ')
   return error.cause instanceof Error ? `${error.message} (${describeError(error.cause)})` : error.message
 }

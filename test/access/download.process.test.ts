@@ -70,7 +70,7 @@ const impostorProxy = await listen(proxying(createHttpsServer(await tlsFor('othe
 async function downloads(...cases: readonly (readonly [host: string, variables: object])[]): Promise<string[]> {
   const script = `import { download } from '${pathToFileURL(fromRoot('src/access/download.ts')).href}'
     for (const [host, variables] of ${JSON.stringify(cases)}) {
-      Object.assign(process.env, { NO_PROXY: '' }, variables)
+      Object.assign(process.env, { NO_PROXY: '', no_proxy: '' }, variables)
       console.log(await download('https://' + host + '/keys').catch(({ message }) => message.replaceAll('\\n', ' ')))
     }
     process.exit()`
@@ -93,6 +93,23 @@ t.test('keys come through the proxy, and directly if NO_PROXY lists their host',
   )
   t.same(results, Array(5).fill('["keys"]'))
   t.same(tunneled, [blocked, blocked, blocked])
+})
+
+t.test('an excluded host is reached directly, whatever the other variables say', async (t) => {
+  const NO_PROXY = '127.0.0.1'
+  const results = await downloads(
+    [issuer, { HTTPS_PROXY, NO_PROXY, no_proxy: '' }],
+    [issuer, { HTTPS_PROXY: `socks5://${proxy}`, NO_PROXY }],
+    [issuer, { HTTPS_PROXY: `http://user:50%@${proxy}`, NO_PROXY: '*' }],
+    [impostor, { HTTPS_PROXY, NO_PROXY }],
+  )
+  t.match(results, ['["keys"]', '["keys"]', '["keys"]', /^(?!.*proxy).*Hostname.IP does not match/i])
+  t.same(tunneled, [])
+})
+
+t.test('a failed download names no_proxy if that list applies', async (t) => {
+  const results = await downloads([denied, { HTTPS_PROXY, NO_PROXY: '127.0.0.1', no_proxy: '.internal' }])
+  t.match(results, [/unless no_proxy, which overrides NO_PROXY, lists 127\.0\.0\.1$/])
 })
 
 t.test('a proxy with TLS is sent its host name, and must have a certificate for its name or address', async (t) => {
