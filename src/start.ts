@@ -3,7 +3,7 @@
 // server/lifecycle.ts handles the signals and the shutdown.
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { loadJose } from './access/issuer-keys.ts'
+import { loadJose } from './access/jose.ts'
 import { ReloadingAccess } from './access/reloading-access.ts'
 import { formatAddress } from './base/address.ts'
 import type { Address } from './base/address.ts'

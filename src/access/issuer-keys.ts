@@ -1,17 +1,17 @@
 // Caches the public keys (JWKS) of one JWT issuer, read from a file or a URL. The keys are refreshed periodically, and
 // when no known key verifies a JWT. A failed refresh keeps the old keys, so an issuer outage makes no client lose its
 // locks. (jose's remote key set would reject every JWT in that case.)
-import { createPublicKey, hash } from 'node:crypto'
-import type { KeyObject } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import type * as Jose from 'jose'
-import type { JSONWebKeySet, JWK, JWTVerifyGetKey } from 'jose'
+import type { JWTVerifyGetKey } from 'jose'
 import { ConfigSource } from '../base/config-source.ts'
 import { decodeUtf8, notUtf8 } from '../base/utf8.ts'
 import { isSafeUrl } from './access-file.ts'
 import type { IssuerEntry } from './access-file.ts'
 import { describeError, download } from './download.ts'
+import { parseKeySet } from './key-set.ts'
+import type { KeySet } from './key-set.ts'
 
 /** `maxAgeMs`: how long keys are used before a refresh. `cooldownMs`: the minimum time between two refreshes. */
 const fileRefreshTimes = { maxAgeMs: 500, cooldownMs: 500 }
@@ -31,12 +31,6 @@ export interface AccessDeps {
   /** Milliseconds since 1970. */
   readonly now: () => number
   readonly report: (level: 'info' | 'warn', message: string) => void
-}
-
-interface KeySet {
-  readonly find: JWTVerifyGetKey
-  readonly text: string
-  readonly fingerprints: ReadonlySet<string>
 }
 
 export class IssuerKeys {
@@ -80,6 +74,11 @@ export class IssuerKeys {
   /** The key resolver for jose; null until the keys have been loaded once. */
   get find(): JWTVerifyGetKey | null {
     return this.#set?.find ?? null
+  }
+
+  /** Whether the node has warned that it cannot use some or all of the keys. */
+  get hasProblem(): boolean {
+    return this.#set !== null && this.#set.problem !== null
   }
 
   /** Whether the key set still contains this key. Compares fingerprints, because a new key may reuse a key ID. */
@@ -126,10 +125,17 @@ export class IssuerKeys {
     this.source.sharedSettings = [{ setting: this.source.name, value }]
   }
 
+  /** A set without a usable key replaces the old one too, because the issuer has withdrawn those keys. */
+  #use(set: KeySet): void {
+    if (set.problem !== null && set.problem !== this.#set?.problem)
+      this.#deps.report('warn', `the keys of the issuer ${this.name} need a correction: ${set.problem}`)
+    this.#set = set
+  }
+
   async #load(): Promise<void> {
     try {
       const text = await readKeys(this.entry, this.#file)
-      if (text !== this.#set?.text) this.#set = await parseKeys(text)
+      if (text !== this.#set?.text) this.#use(await parseKeySet(text))
       this.source.accept()
       this.#publishDigest()
     } catch (error) {
@@ -144,8 +150,8 @@ export class IssuerKeys {
 /** Reads the keys of an issuer without trusting them. Resolves to null if they are usable. Never rejects. */
 export async function tryKeys(entry: IssuerEntry, directory: string): Promise<KeysFailure | null> {
   try {
-    const { fingerprints } = await parseKeys(await readKeys(entry, fileOf(entry, directory)))
-    return fingerprints.size > 0 ? null : { why: 'they contain no public key of a supported type', isMismatch: false }
+    const { hasUsableKey, problem } = await parseKeySet(await readKeys(entry, fileOf(entry, directory)))
+    return hasUsableKey || problem === null ? null : { why: problem, isMismatch: false }
   } catch (error) {
     return { why: describeError(error), isMismatch: error instanceof IssuerMismatch }
   }
@@ -177,43 +183,4 @@ async function readKeysFile(file: string): Promise<string> {
   const text = decodeUtf8(await readFile(file))
   if (text === null) throw new Error(`${file} ${notUtf8}`)
   return text
-}
-
-async function parseKeys(text: string): Promise<KeySet> {
-  const set: JSONWebKeySet = JSON.parse(text)
-  const { createLocalJWKSet } = await loadJose()
-  return { find: createLocalJWKSet(set), text, fingerprints: new Set(set.keys.flatMap(fingerprintsIn)) }
-}
-
-type JoseParts = Pick<typeof Jose, 'createLocalJWKSet' | 'jwtVerify' | 'errors'>
-
-let jose: Promise<JoseParts> | null = null
-
-/** Loaded on demand, because Jest cannot require this ES module. Only the first call needs its files. */
-export function loadJose(): Promise<JoseParts> {
-  jose ??= importJose()
-  return jose
-}
-
-/** Importing the whole package would slow down the start of a node. */
-async function importJose(): Promise<JoseParts> {
-  const [{ createLocalJWKSet }, { jwtVerify }, errors] = await Promise.all([
-    import('jose/jwks/local'),
-    import('jose/jwt/verify'),
-    import('jose/errors'),
-  ])
-  return { createLocalJWKSet, jwtVerify, errors }
-}
-
-export function fingerprintOf(key: KeyObject): string {
-  return hash('sha256', key.export({ type: 'spki', format: 'der' }))
-}
-
-/** Returns no fingerprint for an unsupported key type, so that the other keys stay usable (RFC 7517, section 5). */
-function fingerprintsIn(key: JWK): readonly string[] {
-  try {
-    return [fingerprintOf(createPublicKey({ key: { ...key }, format: 'jwk' }))]
-  } catch {
-    return []
-  }
 }

@@ -5,11 +5,11 @@ import { hash, KeyObject } from 'node:crypto'
 import type * as Jose from 'jose'
 import type { ConfigSource } from '../base/config-source.ts'
 import type { IssuerEntry } from './access-file.ts'
-import { fingerprintOf, IssuerKeys, loadJose, tryKeys } from './issuer-keys.ts'
+import { IssuerKeys, tryKeys } from './issuer-keys.ts'
 import type { AccessDeps, KeysFailure } from './issuer-keys.ts'
+import { loadJose } from './jose.ts'
+import { algorithms, fingerprintOf } from './key-set.ts'
 
-/** Only asymmetric signature algorithms are accepted. */
-const algorithms = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256', 'ES384', 'ES512', 'EdDSA', 'Ed25519']
 /** Allowed clock skew between the issuer and this node, in seconds. */
 const clockSkewS = 30
 const cachedMax = 20_000
@@ -222,6 +222,10 @@ function describeFailure(error: unknown, issuer: IssuerKeys, errors: typeof Jose
   return { kind: 'wrong', why }
 }
 
-function notSignedBy({ name }: IssuerKeys): CredentialFailure {
-  return { kind: 'wrong', why: `the JWT is not signed by a key of the issuer ${name}` }
+/** Only the log has the reason for an ignored key, because the caller is anonymous. */
+function notSignedBy({ name, hasProblem }: IssuerKeys): CredentialFailure {
+  const why = hasProblem
+    ? `the JWT is not signed by a usable key of the issuer ${name}: see the warning about its keys in the node's log`
+    : `the JWT is not signed by a key of the issuer ${name}`
+  return { kind: 'wrong', why }
 }
