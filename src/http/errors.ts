@@ -62,9 +62,8 @@ export function rejectOtherMethods(
   })
   const methodsOf = new Map<string, Set<string>>()
   for (const { url, method } of routes) {
-    const methods = methodsOf.get(url) ?? new Set()
+    const methods = methodsOf.getOrInsert(url, new Set())
     for (const one of [method].flat()) methods.add(one)
-    methodsOf.set(url, methods)
   }
   for (const [url, methods] of methodsOf) {
     // A lock can be named `acquire` or `release`, and is then read at the path of that multi-lock operation.

@@ -86,9 +86,7 @@ export class Sentinel {
   }
 
   #namesOf(identity: string | null): Set<string> {
-    const names = this.#names.get(identity) ?? new Set(standardNames)
-    this.#names.set(identity, names)
-    return names
+    return this.#names.getOrInsertComputed(identity, () => new Set(standardNames))
   }
 
   /** Rejects a name that could not be announced. The parts of an announcement are separated by spaces. */

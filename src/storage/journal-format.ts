@@ -110,7 +110,7 @@ export function readRecords(where: string, file: Buffer, diskId: DiskId, stored:
         `its sector ${offset / sectorBytes} has a wrong checksum or position, or is from another node`,
       )
     const batch = readUint64(sector, batchAt)
-    if (batch > stored) sectorsOf.set(batch, [...(sectorsOf.get(batch) ?? []), sector])
+    if (batch > stored) sectorsOf.getOrInsert(batch, []).push(sector)
   }
   const records: Buffer[][] = []
   for (let batch = stored + 1; sectorsOf.size > 0; batch++) {

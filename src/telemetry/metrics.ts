@@ -55,9 +55,7 @@ export class Metrics {
 
   /** The meter of an operation, by its label in the metrics. */
   meter(call: string): Meter {
-    let meter = this.#meters.get(call)
-    if (meter === undefined) this.#meters.set(call, (meter = new Meter()))
-    return meter
+    return this.#meters.getOrInsertComputed(call, () => new Meter())
   }
 
   get contentType(): string {

@@ -31,8 +31,7 @@ export function pendingResponse(socket: Duplex): ServerResponse | null {
 }
 
 function track({ socket }: IncomingMessage, response: ServerResponse): void {
-  const responses = unsent.get(socket) ?? []
-  unsent.set(socket, responses)
+  const responses = unsent.getOrInsertComputed(socket, () => [])
   responses.push(response)
   response.once('finish', () => responses.shift())
   if (responses.length - 1 > waitingMax) socket.destroy()

@@ -10,9 +10,8 @@ const isOlder = (a: { sequence: Sequence }, b: { sequence: Sequence }): boolean 
 /** Indexes a record that is new or loaded from a checkpoint. */
 export function addGroup(state: LockState, group: GroupRecord): void {
   const { byName, byIdentity } = state.groups
-  const owned = byIdentity.get(group.identity) ?? createOrderedSet<GroupRecord>(isOlder)
+  const owned = byIdentity.getOrInsertComputed(group.identity, () => createOrderedSet<GroupRecord>(isOlder))
   addOrdered(owned, group)
-  byIdentity.set(group.identity, owned)
   byName.set(group.name, group)
   countGroup(state, group, 1)
 }

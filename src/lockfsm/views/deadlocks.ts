@@ -101,10 +101,8 @@ function graphOf(state: LockState, { waits, keyOf, isReadable }: Search): { grap
   for (const wait of waits) {
     if (++steps > stepsMax) return { graph, isPartial: true }
     const from = keyOf(wait)
-    if (!elections.has(wait.lock)) elections.set(wait.lock, isElection(state, wait.lock))
-    if (from === null || elections.get(wait.lock) === true) continue
-    const edges = graph.get(from) ?? new Map<string, Edge>()
-    graph.set(from, edges)
+    if (from === null || elections.getOrInsertComputed(wait.lock, (lock) => isElection(state, lock))) continue
+    const edges = graph.getOrInsertComputed(from, () => new Map<string, Edge>())
     for (const lock of awaitedLocks(state, wait)) {
       if (!isReadable(lock.name) || !isStalled(state, lock)) continue
       const holders = shownHolders(state, lock, holdersPerLockMax, holdersPerLockMax)
@@ -189,10 +187,7 @@ function sessionKey(request: Request): string | null {
 /** Every waiter needs the keys of its lock's holders. Building each only once cuts the longest search from 95 to 20 ms. */
 function memoize(keyOf: KeyOf): KeyOf {
   const keys = new Map<Request, string | null>()
-  return (request) => {
-    if (!keys.has(request)) keys.set(request, keyOf(request))
-    return keys.get(request) ?? null
-  }
+  return (request) => keys.getOrInsertComputed(request, keyOf)
 }
 
 function partyOf({ owner, session, options }: Request): Party {

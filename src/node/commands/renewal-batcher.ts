@@ -53,13 +53,7 @@ export class RenewalBatcher implements Submitter {
     if (now < this.wakeAt || this.#pending.size === 0) return
     this.#nextAt = now + gatherMs
     // A command has one actor, so group by actor. Calls from the same actor share one Actor object.
-    const byActor = new Map<Actor | undefined, PendingRenewal[]>()
-    for (const pending of this.#pending) {
-      const { by } = pending.submission.command
-      const group = byActor.get(by)
-      if (group === undefined) byActor.set(by, [pending])
-      else group.push(pending)
-    }
+    const byActor = Map.groupBy(this.#pending, ({ submission }) => submission.command.by)
     // Replace the Set instead of clearing it: its old backing tables would keep these calls alive (base/transient.ts).
     this.#pending = new Set()
     for (const [by, pending] of byActor) this.#packAll(pending, by)

@@ -25,9 +25,7 @@ export class WithdrawalBatcher {
   }
 
   add(attempt: WithdrawnAttempt, identity?: ActorIdentity): void {
-    const attempts = this.#pending.get(identity) ?? []
-    attempts.push(attempt)
-    this.#pending.set(identity, attempts)
+    this.#pending.getOrInsert(identity, []).push(attempt)
   }
 
   /** Submits the pending attempts. Call only while commands can be sent. */

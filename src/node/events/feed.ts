@@ -167,11 +167,9 @@ export class EventFeed {
   }
 
   #readShared({ cache, until }: Round, topic: Topic<Listener>, after: Cursor): HistoryPage {
-    const ofTopic = cache.get(topic) ?? new Map<string, HistoryPage>()
-    const key = `${after.index} ${after.number}`
-    const result = ofTopic.get(key) ?? this.#deps.history.read(topic.selection, after, Math.min(until, topic.lastIndex))
-    cache.set(topic, ofTopic.set(key, result))
-    return result
+    const read = () => this.#deps.history.read(topic.selection, after, Math.min(until, topic.lastIndex))
+    const pages = cache.getOrInsertComputed(topic, () => new Map())
+    return pages.getOrInsertComputed(`${after.index} ${after.number}`, read)
   }
 
   #check(): void {
@@ -229,9 +227,8 @@ class Topics<Member> {
   /** `applied` is the index of the last applied entry. */
   join(selection: Selection, applied: number): Topic<Member> {
     const { length, text } = keyOf(selection)
-    const topics = this.#byLength.get(length) ?? new Map<string, Topic<Member>>()
-    const topic = topics.get(text) ?? { selection, idle: new Set(), members: 0, lastIndex: applied }
-    this.#byLength.set(length, topics.set(text, topic))
+    const topics = this.#byLength.getOrInsert(length, new Map())
+    const topic = topics.getOrInsert(text, { selection, idle: new Set(), members: 0, lastIndex: applied })
     topic.members++
     return topic
   }

@@ -40,8 +40,7 @@ export class RenewalHints {
     if (this.connections.size === 0) return
     for (const { type, token, session, options } of events) {
       if ((type !== 'revoked' && type !== 'broken') || token === null) continue
-      const hint: Hint = this.#pending.get(options.identity) ?? { tokens: [], sessions: new Set() }
-      this.#pending.set(options.identity, hint)
+      const hint = this.#pending.getOrInsertComputed(options.identity, () => ({ tokens: [], sessions: new Set() }))
       if (hint.tokens.length + hint.sessions.size >= hintSizeMax) continue
       if (session === null) hint.tokens.push(token)
       else hint.sessions.add(session)

@@ -408,11 +408,7 @@ const anonymous = createActors(null, null)
 
 function actorsOf(identity: Identity | undefined): Actors {
   if (identity === undefined) return anonymous
-  const known = knownActors.get(identity)
-  if (known !== undefined) return known
-  const actors = createActors(identity.name, identity.limit)
-  knownActors.set(identity, actors)
-  return actors
+  return knownActors.getOrInsertComputed(identity, ({ name, limit }) => createActors(name, limit))
 }
 
 function createActors(identity: string | null, limit: number | null): Actors {

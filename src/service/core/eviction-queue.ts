@@ -27,7 +27,7 @@ export class EvictionQueue {
   add(socket: ClientSocket): void {
     const source = `${socket.remoteAddress} ${socket.localPort}`
     this.#sources.set(socket, source)
-    this.#bySource.set(source, (this.#bySource.get(source) ?? new Set<ClientSocket>()).add(socket))
+    this.#bySource.getOrInsertComputed(source, () => new Set()).add(socket)
   }
 
   delete(socket: ClientSocket): void {

@@ -48,8 +48,7 @@ export function validate({ params, query = NoQuery, body }: InputSchemas, input:
 }
 
 function validatePart(schema: TSchema, value: unknown, part: Part): void {
-  let validator = validators.get(schema)
-  if (validator === undefined) validators.set(schema, (validator = ajv.compile(schema)))
+  const validator = validators.getOrInsertComputed(schema, () => ajv.compile(schema))
   if (validator(value) || (part === 'body' && removeNulls(value, schema) && validator(value))) return
   const [violation] = validator.errors ?? []
   assert(violation !== undefined, 'a validator that fails reports an error')

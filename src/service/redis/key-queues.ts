@@ -18,9 +18,7 @@ export class KeyQueues<W extends Writer> {
   readonly #byIdentity = new Map<string | null, IdentityQueues<W>>()
 
   of(identity: string | null): IdentityQueues<W> {
-    const queues = this.#byIdentity.get(identity) ?? new IdentityQueues()
-    this.#byIdentity.set(identity, queues)
-    return queues
+    return this.#byIdentity.getOrInsertComputed(identity, () => new IdentityQueues())
   }
 }
 

@@ -76,9 +76,8 @@ export class CronThread implements CronEvaluator {
   ask(question: Question, asker: Asker): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const key = JSON.stringify([asker.identity, question.cursor === undefined])
-      const lane = this.#lanes.get(key) ?? new Fifo()
+      const lane = this.#lanes.getOrInsertComputed(key, () => new Fifo())
       lane.push({ task: { question, lane: key }, asker, since: this.#deps.now(), resolve, reject })
-      this.#lanes.set(key, lane)
       this.#send()
     })
   }

@@ -33,8 +33,7 @@ export function scheduleOf(given: Expression): Schedule {
   let schedule: Schedule | undefined
   const parse = (): Schedule => (schedule ??= parseSchedule(given))
   const key = scheduleKeyOf(given)
-  const entry = entries.get(key) ?? { hasWarnings: parse().warnings.length > 0, intervals: [] }
-  entries.set(key, entry)
+  const entry = entries.getOrInsertComputed(key, () => ({ hasWarnings: parse().warnings.length > 0, intervals: [] }))
   return {
     timetable: cached((after) => parse().timetable(after), entry),
     // Only the first call of a scheduler reads the warnings.
