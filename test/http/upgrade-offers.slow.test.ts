@@ -121,8 +121,7 @@ testBoth('a client that hangs up while its token is verified leaves no connectio
   t.teardown(() => void (access.parseCredential = examine))
   for (const authorization of [`Bearer ${keys.user}`, 'Bearer wrong']) {
     for (const hangUp of ['end', 'resetAndDestroy'] as const) {
-      let finishVerifying = (): void => {}
-      const verified = new Promise<void>((resolve) => (finishVerifying = resolve))
+      const { promise: verified, resolve: finishVerifying } = Promise.withResolvers<void>()
       access.parseCredential = (header) =>
         header === undefined ? examine(header) : verified.then(() => examine(header))
       using client = await dial(isSecure)

@@ -16,9 +16,7 @@ export class Baselines implements Disposable {
 
   resultOf(test: TestSelection): Promise<TestResult> {
     const key = JSON.stringify([test.file, test.title])
-    const result = this.#results.get(key) ?? this.#run(test)
-    this.#results.set(key, result)
-    return result
+    return this.#results.getOrInsertComputed(key, () => this.#run(test))
   }
 
   [Symbol.dispose](): void {
@@ -27,8 +25,7 @@ export class Baselines implements Disposable {
 
   async #run(test: TestSelection): Promise<TestResult> {
     const { before } = groupOf(test.file)
-    const copy = this.#copies.get(before) ?? new BuildCopy()
-    this.#copies.set(before, copy)
+    const copy = this.#copies.getOrInsertComputed(before, () => new BuildCopy())
     await copy.prepare(test.file)
     const result = await runTest(copy.root, test, (silentMs) => silentMs >= silenceMaxMs)
     if (result.kind !== 'passed' && test.title === null) this.failingFiles.add(test.file)

@@ -66,8 +66,7 @@ t.test('close waits for a read that has not reached LevelDB yet', async (t) => {
   const { store } = await journaledLog(t, 3)
   const events: string[] = []
   const original = LogFiles.prototype.read
-  let openGate = (): void => {}
-  const gate = new Promise<void>((resolve) => (openGate = resolve))
+  const { promise: gate, resolve: openGate } = Promise.withResolvers<void>()
   t.capture(LogFiles.prototype, 'read', async function (this: LogFiles, range) {
     await gate
     const found = await original.call(this, range)

@@ -38,8 +38,7 @@ async function openLog(t: Test, options: Partial<LevelLogOptions> = {}) {
 
 /** Resolves with the observer's first report. */
 function observe({ otherFiles = [] as readonly string[], pollMs = 50 } = {}) {
-  let report: (text: string) => void = () => {}
-  const reported = new Promise<string>((resolve) => (report = resolve))
+  const { promise: reported, resolve: report } = Promise.withResolvers<string>()
   // The timer of the watcher does not keep the process alive.
   const alive = setInterval(() => {}, 1000)
   const listings = new EventEmitter()

@@ -282,8 +282,7 @@ t.test('a counter file from before the journal does not hide its batches', async
 
 t.test('appends do not wait for a transfer to LevelDB until the journal is full, and overwrite nothing', async (t) => {
   const { directory, store } = await journaledLog(t, 1)
-  let resume = (): void => {}
-  const resumed = new Promise<void>((resolve) => (resume = resolve))
+  const { promise: resumed, resolve: resume } = Promise.withResolvers<void>()
   const transfers: boolean[] = []
   await interceptLevel(t, (write, isSynced) => (transfers.push(isSynced) === 1 ? resumed.then(write) : write()))
   await append(store, { from: 2, to: 257 })

@@ -5,7 +5,5 @@ import type { Service } from '../../src/service/service.ts'
 const keyServices = new WeakMap<Service, KeyService>()
 
 export function keyServiceOf(service: Service): KeyService {
-  const keyService = keyServices.get(service) ?? new KeyService(service)
-  keyServices.set(service, keyService)
-  return keyService
+  return keyServices.getOrInsertComputed(service, () => new KeyService(service))
 }

@@ -41,7 +41,7 @@ export async function startAdapter(
   let failure: string | null = null
   const queues = new Map<string, unknown[]>()
   const changes = new EventEmitter().setMaxListeners(0)
-  const queueOf = (name: string): unknown[] => queues.get(name) ?? queues.set(name, []).get(name) ?? []
+  const queueOf = (name: string): unknown[] => queues.getOrInsert(name, [])
   const fail = (why: string): void => {
     failure ??= why
     for (const name of queues.keys()) changes.emit(name)

@@ -193,10 +193,8 @@ async function isBlocked({ transactions }: Store): Promise<boolean> {
 
 /** Starts a write, and pauses it after the check. The result resumes it, and tells whether it succeeded. */
 async function startPausedWrite(store: Store, fence: Fence, value: number): Promise<() => Promise<boolean>> {
-  let resume = (): void => {}
-  const resumed = new Promise<void>((resolve) => (resume = resolve))
-  let reportPause = (): void => {}
-  const paused = new Promise<void>((resolve) => (reportPause = resolve))
+  const { promise: resumed, resolve: resume } = Promise.withResolvers<void>()
+  const { promise: paused, resolve: reportPause } = Promise.withResolvers<void>()
   const writing = store.write(fence, value, () => {
     reportPause()
     return resumed

@@ -45,9 +45,7 @@ export class PeerNetwork {
   }
 
   path(from: NodeId, to: NodeId): Path {
-    const path = this.#paths.get(`${from} ${to}`) ?? new Path(this.#time)
-    this.#paths.set(`${from} ${to}`, path)
-    return path
+    return this.#paths.getOrInsertComputed(`${from} ${to}`, () => new Path(this.#time))
   }
 
   wireOf(process: MemberProcess): Wire {

@@ -100,9 +100,7 @@ export class Machine {
   }
 
   get journal(): SimJournal {
-    const journal = journals.get(this.disk) ?? new SimJournal(this.#random.fork(`journal ${this.starts}`))
-    journals.set(this.disk, journal)
-    return journal
+    return journals.getOrInsertComputed(this.disk, () => new SimJournal(this.#random.fork(`journal ${this.starts}`)))
   }
 
   get isUp(): boolean {

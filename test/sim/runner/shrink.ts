@@ -137,7 +137,7 @@ function groupsOf(events: Events): readonly (readonly string[])[] {
   const groups = new Map<string, string[]>()
   for (const event of Object.keys(events)) {
     const group = event.startsWith('fault') ? event.replace(/\d+/, '') : event.replace(/[. ].*/, '')
-    groups.set(group, [...(groups.get(group) ?? []), event])
+    groups.getOrInsert(group, []).push(event)
   }
   return [...groups.values()]
 }
