@@ -17,8 +17,8 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { build, root } from '../support/checkout.ts'
 import { groupOf } from './groups.ts'
-import { byFile, edited } from './mutant.ts'
-import type { Edit } from './mutant.ts'
+import { byFile, edited } from '../support/edits.ts'
+import type { Edit } from '../support/edits.ts'
 
 const omitted = /\/(node_modules|__pycache__|\.\w+_cache)$|^build\/.*\.d\.ts$/
 

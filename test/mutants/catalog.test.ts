@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { root } from '../support/checkout.ts'
 import { filesNamed } from './candidates.ts'
 import { mutants, parseMutants } from './catalog.ts'
-import { byFile, edited } from './mutant.ts'
+import { byFile, edited } from '../support/edits.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import type { Edit } from './mutant.ts'
+import type { Edit } from '../support/edits.ts'
 
 const readme = readFileSync(join(root, 'test/mutants/README.md'), 'utf8')
 

@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { assert } from '../../src/base/assert.ts'
 import type { SearchName } from '../sim/timed/searches.ts'
 import { root } from '../support/checkout.ts'
-import type { Edit, Mutant } from './mutant.ts'
+import type { Edit } from '../support/edits.ts'
+import type { Mutant } from './mutant.ts'
 
 const directory = join(root, 'test/mutants/catalog')
 const editPattern = /(?:@ (.+)\n)?((?:-(?: .*|".*")\n)+)((?:\+(?: .*|".*")\n)*)/gy

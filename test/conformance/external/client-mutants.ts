@@ -1,5 +1,5 @@
 // Deliberate defects in the Python client and in examples/python, each with the conformance cell that must find it.
-import type { Edit } from '../../mutants/mutant.ts'
+import type { Edit } from '../../support/edits.ts'
 import type { events } from './events.ts'
 import type { faults } from './faults.ts'
 import type { partitionCells } from './partition-cells.ts'

@@ -3,7 +3,7 @@
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { edited } from '../../mutants/mutant.ts'
+import { edited } from '../../support/edits.ts'
 import { adapters, pythonSources } from './adapters.ts'
 import { clientMutants } from './client-mutants.ts'
 import { runMatrix, startTestbed } from './driver.ts'

@@ -2,7 +2,7 @@
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { byFile, edited } from '../../mutants/mutant.ts'
+import { byFile, edited } from '../../support/edits.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import { pythonAdapter, pythonSources } from './adapters.ts'
 import type { Testbed } from './cell.ts'
