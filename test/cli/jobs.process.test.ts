@@ -69,6 +69,15 @@ t.test('release marks a run as done only with --done', async (t) => {
   t.match((await holdfast(t, ['runs', 'manual'], here)).out, /^monday +done/m)
 })
 
+t.test('a release without an outcome fails each time, until it is repeated with --done as advised', async (t) => {
+  const token = (await holdfast(t, ['acquire', '--once', 'monday', 'forgetful'], here)).out.trim()
+  const release = (...flags: string[]) => holdfast(t, ['release', ...flags, 'forgetful', token], here)
+  for (const flags of [[], [], ['--failed']])
+    t.match(await release(...flags), { code: 117, err: /given up.*release it again with --done/ })
+  t.match(await release('--done'), { code: 0, err: /^$/ })
+  t.match((await holdfast(t, ['runs', 'forgetful'], here)).out, /^monday +done/m)
+})
+
 t.test('if the name of the run is missing because a variable is not set, nothing starts', async (t) => {
   for (const name of [[''], []])
     t.match(await holdfast(t, ['run', '--once', ...name, 'x', '--', 'echo', 'ran'], here), { code: 112, out: /^$/ })

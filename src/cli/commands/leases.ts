@@ -184,7 +184,7 @@ async function release(cluster: Cluster, lock: string, token: number, flags: Rel
     throw new Failure(
       'refused',
       `${printable(lock)} was released without --done or --failed, so its run is given up. ` +
-        'Pass one of them when you release a run. To execute this one again, use `holdfast retry-run`',
+        'If its work is complete, release it again with --done. To execute it again, use `holdfast retry-run`',
     )
   cluster.output.result({ lock, token, released: true }, () => [])
 }
