@@ -134,6 +134,9 @@ async function followAdministration(t: Test, guard: string): Promise<void> {
     await admin.query(stateToken, [33])
     await t.rejects(admin.query('DELETE FROM accounts WHERE id = 3'), stale)
     await admin.query('ROLLBACK')
+    await admin.query('BEGIN')
+    await admin.query(stateToken, [34])
+    await t.resolves(admin.query('DELETE FROM accounts WHERE id = 3; COMMIT'))
 
     const markDeleted = reference.next('is_deleted')
     await t.rejects(admin.query(markDeleted, [33, 1]), stale)
