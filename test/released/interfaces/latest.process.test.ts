@@ -26,5 +26,18 @@ t.test(`the Go client keeps the interface of ${latestRelease.version}`, { timeou
 
 t.test(`the Java client keeps the interface of ${latestRelease.version}`, { timeout }, async (t) => {
   const { older } = versionsOf(t, 'clients/java')
-  t.strictSame(await javaBreaks({ older: await buildJar(older), newer: jar }), [])
+  // The default implementations of these methods only threw an exception.
+  const deliberate = [
+    'DistributedLock.withMetadata(java.util.Map)',
+    'DistributedLock.withQueueListener(java.util.function.Consumer)',
+    'DistributedSemaphore.withMetadata(java.util.Map)',
+    'DistributedSemaphore.withQueueListener(java.util.function.Consumer)',
+    'Election.withQueueListener(java.util.function.Consumer)',
+    'HoldfastClient.inspect(java.lang.String)',
+    'HoldfastClient.list(java.lang.String)',
+    'HoldfastClient.openSession(java.time.Duration,java.util.Map)',
+    'MultiLock.withMetadata(java.util.Map)',
+    'MultiLock.withQueueListener(java.util.function.Consumer)',
+  ].map((method) => `holdfast.${method}:METHOD_NOW_ABSTRACT`)
+  t.strictSame(await javaBreaks({ older: await buildJar(older), newer: jar }), deliberate)
 })

@@ -50,18 +50,14 @@ public interface DistributedLock {
    * The values are strings, numbers, booleans, null, or collections and maps of these. It is
    * limited to 4 KiB of JSON.
    */
-  default DistributedLock withMetadata(Map<String, ?> metadata) {
-    throw new UnsupportedOperationException();
-  }
+  DistributedLock withMetadata(Map<String, ?> metadata);
 
   /**
    * Calls a listener as soon as a request is queued, and then at most every three seconds if its
    * position has changed. It is not called if the lock is free. It runs in the waiting thread, and
    * must return quickly, because the request is not polled meanwhile. Its exceptions are logged.
    */
-  default DistributedLock withQueueListener(Consumer<? super QueuePosition> listener) {
-    throw new UnsupportedOperationException();
-  }
+  DistributedLock withQueueListener(Consumer<? super QueuePosition> listener);
 
   /**
    * Waits for the lock, calls the work in this thread, and then releases the lock. A release that

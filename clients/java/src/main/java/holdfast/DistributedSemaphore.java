@@ -27,12 +27,8 @@ public interface DistributedSemaphore extends DistributedLock {
   DistributedSemaphore withMaxWait(Duration maxWait);
 
   @Override
-  default DistributedSemaphore withMetadata(Map<String, ?> metadata) {
-    throw new UnsupportedOperationException();
-  }
+  DistributedSemaphore withMetadata(Map<String, ?> metadata);
 
   @Override
-  default DistributedSemaphore withQueueListener(Consumer<? super QueuePosition> listener) {
-    throw new UnsupportedOperationException();
-  }
+  DistributedSemaphore withQueueListener(Consumer<? super QueuePosition> listener);
 }

@@ -31,9 +31,7 @@ public interface Election {
   Election withValue(String value);
 
   /** Like {@link DistributedLock#withQueueListener}, for each campaign. */
-  default Election withQueueListener(Consumer<? super QueuePosition> listener) {
-    throw new UnsupportedOperationException();
-  }
+  Election withQueueListener(Consumer<? super QueuePosition> listener);
 
   /**
    * Passes the worker's errors, such as a {@link WorkFailedException}, to a handler instead of the

@@ -96,27 +96,20 @@ public interface HoldfastClient extends AutoCloseable {
    * Like {@link #openSession(Duration)}, and attaches {@linkplain DistributedLock#withMetadata
    * metadata} to the session, which operators can see.
    */
-  default HoldfastSession openSession(Duration ttl, Map<String, ?> metadata)
-      throws InterruptedException {
-    throw new UnsupportedOperationException();
-  }
+  HoldfastSession openSession(Duration ttl, Map<String, ?> metadata) throws InterruptedException;
 
   /**
    * Reads all holders and waiters of a lock. It reads long lists in pages, between which the lock
    * can change.
    */
-  default LockDetails inspect(String name) throws InterruptedException {
-    throw new UnsupportedOperationException();
-  }
+  LockDetails inspect(String name) throws InterruptedException;
 
   /**
    * Reads all locks whose names start with the prefix, in byte order of their names. A lock exists
    * while it is held, waited for or in cooldown. The client reads one page at a time, so the result
    * is not one snapshot.
    */
-  default List<LockSummary> list(String prefix) throws InterruptedException {
-    throw new UnsupportedOperationException();
-  }
+  List<LockSummary> list(String prefix) throws InterruptedException;
 
   /**
    * Closes the client, regardless of interrupts. It never hands over a lock under running work.
@@ -173,8 +166,8 @@ public interface HoldfastClient extends AutoCloseable {
      * Sets the URLs of all nodes, or of a load balancer. The default is {@code HOLDFAST_ENDPOINTS}.
      *
      * <p>An endpoint without a scheme means {@code https} if another one does, or if the client has
-     * a CA file or an {@link SSLContext}. Otherwise it means {@code http}, which a client with a key
-     * accepts only on loopback.
+     * a CA file or an {@link SSLContext}. Otherwise it means {@code http}, which a client with a
+     * key accepts only on loopback.
      */
     Builder endpoints(Collection<String> urls);
 

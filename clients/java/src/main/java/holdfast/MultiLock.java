@@ -43,14 +43,10 @@ public interface MultiLock {
   MultiLock withMaxWait(Duration maxWait);
 
   /** Like {@link DistributedLock#withMetadata}, for all locks. */
-  default MultiLock withMetadata(Map<String, ?> metadata) {
-    throw new UnsupportedOperationException();
-  }
+  MultiLock withMetadata(Map<String, ?> metadata);
 
   /** Like {@link DistributedLock#withQueueListener}. A multi-lock has no position. */
-  default MultiLock withQueueListener(Consumer<? super QueuePosition> listener) {
-    throw new UnsupportedOperationException();
-  }
+  MultiLock withQueueListener(Consumer<? super QueuePosition> listener);
 
   /** Like {@link DistributedLock#runLocked}, for all locks. */
   <X extends Exception> void runLocked(Work<? super MultiGrant, X> work)
