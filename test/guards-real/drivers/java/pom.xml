@@ -9,6 +9,9 @@
   <artifactId>holdfast-stores</artifactId>
   <properties>
     <java.version>25</java.version>
+    <!-- Spring Boot would choose older releases of these. -->
+    <flyway.version>13.15.0</flyway.version>
+    <mariadb.version>4.0.0</mariadb.version>
   </properties>
   <dependencies>
     <dependency>
