@@ -86,3 +86,9 @@ def test_a_multi_lock_is_renewed_when_no_thread_can_be_started(client, clock, na
         patch.setattr(threading.Thread, "start", refuse)
         clock.advance(300)
         until(lambda: lock.remaining() > 300)
+
+
+def test_the_longest_names_fit_into_a_request_in_any_script(client, name):
+    names = [f"{name}/{number:02}/" + "ж" * 240 for number in range(64)]
+    with client.lock_all(names) as lock:
+        assert sorted(lock.tokens) == names
