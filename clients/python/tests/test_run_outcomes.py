@@ -139,7 +139,8 @@ def test_an_exit_of_scheduled_work_counts_despite_a_release_in_finally(client, o
     errors = []
     client.schedule(name, "@yearly", work, catch_up=400 * 86_400, retry_delay=600, on_error=errors.append)
     until(lambda: errors)
-    assert operator.counted_failures(name) == [True]
+    [failure] = operator.runs(name)[0]["failures"]
+    assert (failure["counted"], failure["cause"]) == (True, "RuntimeError: the work ended with SystemExit(0)")
 
 
 def test_an_exception_from_before_the_run_does_not_fail_it(client, name):
