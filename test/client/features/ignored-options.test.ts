@@ -69,6 +69,15 @@ t.test("a release in `finally` keeps the work's error, and the run is attempted 
   await next.release({ outcome: 'done' })
 })
 
+for (const waitMs of [0, Infinity])
+  t.test(`a late done completes a run that a mistake has given up, with waitMs ${waitMs}`, async (t) => {
+    const lock = await client.acquire(t.name, { once: 'today', waitMs })
+    await t.rejects(lock.release(Object({ outcome: 'ok' })), { code: 'invalid_option' })
+    await cluster.advance(10)
+    await lock.release({ outcome: 'done' })
+    t.match(await client.runs(t.name), [{ state: 'done' }])
+  })
+
 t.test('a late done is rejected by a cluster that cannot complete the run', async (t) => {
   const { client: ofWorld, intercept } = await startWorld(t)
   const lock = await ofWorld.acquire('job', { once: 'today' })
