@@ -42,7 +42,7 @@ t.test('a lock that is held in another mode is held: exit code 113', async (t) =
   const holders = [{ ...holder, mode: 'shared' }]
   const there = await cluster(t, {
     acquire: problem(423, 'lock_held', { holders, queueLength: 0 }),
-    x: { status: 200, body: { lock: 'x', holders, queueLength: 0, queue: [] } },
+    'x?limit=1000': { status: 200, body: { lock: 'x', holders, queueLength: 0, queue: [] } },
   })
   t.match(await holdfast(t, ['acquire', 'x', '--wait', '0'], there), { code: 113, err: /held by reader/ })
   t.match(await holdfast(t, ['show', 'x'], there), { code: 0, out: /reader/ })

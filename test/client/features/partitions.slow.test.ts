@@ -549,7 +549,7 @@ t.test('a settled group sends nothing but renewals', async (t) => {
   await cluster.client().inspect('x')
   t.same(
     attempts().flatMap(({ args: [{ path }] }) => (path.endsWith('/renew') ? [] : [path])),
-    ['/v1/locks/x'],
+    ['/v1/locks/x?limit=1000'],
   )
 })
 
