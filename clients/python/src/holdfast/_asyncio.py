@@ -243,7 +243,7 @@ class AsyncClient(_AsyncLocker, BaseClient):
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+    async def __aexit__(self, _kind: object = None, error: BaseException | None = None, *_: object) -> None:
         with anyio_shield():
             await _close(self._closing(None, caller=asyncio.current_task(), error=error))
 

@@ -95,13 +95,13 @@ class Running:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+    def __exit__(self, kind: object, error: BaseException | None = None, *_: object) -> None:
         if is_failure(error, is_closing=self._worker.is_stopping()):
             closing = WorkerClosing(self._worker, caller=threading.current_thread(), error=error)
             self._wait_for_handover(closing.hand_over())
             return
         # An exception such as Ctrl-C is a shutdown, which says why it has to wait.
-        if error is not None:
+        if kind is not None:
             self._worker.shut_down()
         self.stop()
 
@@ -280,7 +280,7 @@ class Client(_Locker, BaseClient):
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+    def __exit__(self, _kind: object = None, error: BaseException | None = None, *_: object) -> None:
         _close(self._closing(None, caller=threading.current_thread(), error=error))
 
     def session(self, **options: Unpack[SessionOptions]) -> Block[Session]:
