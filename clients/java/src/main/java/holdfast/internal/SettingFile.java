@@ -54,7 +54,7 @@ final class SettingFile {
       byte[] content = Files.readAllBytes(path);
       if (Der.isCertificate(content)) {
         throw invalid(
-            "it is a certificate in DER, not PEM: convert it with openssl x509 -inform der -in FILE -out FILE.pem");
+            "it is a certificate in the binary format DER, not PEM: convert it with openssl x509 -inform der -in FILE -out FILE.pem");
       }
       String text = UTF_8.newDecoder().decode(ByteBuffer.wrap(content)).toString();
       // UTF-16 without a byte order mark can be valid UTF-8, but has NUL bytes.

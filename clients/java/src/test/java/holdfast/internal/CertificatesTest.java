@@ -99,6 +99,6 @@ class CertificatesTest {
   void derCertificateNamesItsConversion() throws IOException {
     byte[] der = Base64.getMimeDecoder().decode(USUAL.replaceAll("-----.*", ""));
     settings.caFile(Files.write(file, der));
-    assertRejected("in DER, not PEM: convert it with openssl x509 -inform der");
+    assertRejected("binary format DER, not PEM: convert it with openssl x509 -inform der");
   }
 }
