@@ -52,7 +52,7 @@ def test_files_with_an_empty_line_after_each_line_are_accepted(pair, tmp_path, l
 def test_the_error_for_a_der_certificate_names_the_conversion(issued, tmp_path, option):
     path = tmp_path / "ca.crt"
     path.write_bytes(ssl.PEM_cert_to_DER_cert((issued / "ca.pem").read_text()))
-    with pytest.raises(ValueError, match=f"in {option} .* is a DER certificate: .*openssl x509 -inform der -in FILE"):
+    with pytest.raises(ValueError, match=f"in {option} .* is a DER certificate.*openssl x509 -inform der -in FILE"):
         holdfast.Client("https://127.0.0.1:1", **{option: path})
 
 

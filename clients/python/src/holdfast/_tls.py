@@ -107,7 +107,8 @@ def _certificates_in(source: Source) -> str:
     """Returns all certificates in the file, or raises ValueError."""
     if _is_der_certificate(source):
         raise ValueError(
-            f"{source} is a DER certificate: convert it to PEM with `openssl x509 -inform der -in FILE -out FILE.pem`"
+            f"{source} is a DER certificate, which is a binary format: "
+            "convert it to PEM with `openssl x509 -inform der -in FILE -out FILE.pem`"
         )
     blocks = _CERTIFICATE.findall(source.text)
     if not blocks:
