@@ -191,6 +191,7 @@ t.test('every method that takes a lock has a row', async (t) => {
     ...[
       'constructor',
       'close',
+      'closed',
       'session',
       'revoke',
       'break',
@@ -209,6 +210,7 @@ t.test('every method that takes a lock has a row', async (t) => {
     ...[
       'constructor',
       'close',
+      'closed',
       'name',
       'subject',
       'take',
