@@ -48,6 +48,12 @@ t.test('a file that a killed build has truncated is written again', async (t) =>
   t.ok(readFileSync(file).equals(complete))
 })
 
+t.test('a type error fails no build, because the linter reports it', async (t) => {
+  appendFileSync(join(cwd, 'src/base/assert.ts'), "export const mistyped: number = 'text'\n")
+  t.match(setUp(), { status: 0 })
+  t.match(readFileSync(join(cwd, 'build/src/base/assert.js'), 'utf8'), 'mistyped')
+})
+
 t.test('a build does not wait for a killed one that had the same PID', { skip }, async (t) => {
   const fresh = temporaryDirectory(t)
   cpSync(join(cwd, 'scripts'), join(fresh, 'scripts'), { recursive: true })
