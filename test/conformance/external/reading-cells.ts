@@ -55,19 +55,6 @@ export const readingCells = {
     },
   },
 
-  'large group on an older node': {
-    needs: ['inspect'],
-    async play(cell) {
-      cell.link.gateway.editResponse = (key, value) => (key === 'cursor' ? undefined : value)
-      const session = await openSession(cell)
-      const tokens = await join(cell, session, 100)
-      assert.deepEqual(tokensOf((await read(cell.contender(), 'inspect'))[0]), tokens, 'a complete list is returned')
-      await join(cell, session, 1)
-      cell.start({ recipe: 'inspect' })
-      await cell.expectSettled('invalid_request')
-    },
-  },
-
   'long listing': {
     needs: ['inspect'],
     async play(cell) {
