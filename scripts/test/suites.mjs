@@ -271,6 +271,15 @@ export const suites = [
     coverage: false,
   },
   {
+    name: 'endings',
+    about: 'programs in every client that return, crash, exit or get a signal while their work runs',
+    part: 'clients',
+    directory: 'endings/',
+    needs: [python, go, debian('gcc'), optional(debianLibraries(['libc6-dev'])), javaClient],
+    hoursMax: 1,
+    coverage: false,
+  },
+  {
     name: 'drill',
     about: "the manual's whole deployment in all clients, judged by their databases; --minutes N draws fresh seeds",
     part: 'faults',

@@ -17,7 +17,13 @@ const node = await startSecureNode(t)
 t.test('`go vet`, `go fix` and gofmt accept the source', { ...options }, async (t) => {
   t.equal(await run(['go', 'vet', './...']), '')
   t.equal(await run(['go', 'fix', '-diff', './...']), '')
-  t.equal(await run(['gofmt', '-l', 'clients/go', 'bench/peers/go', 'test/drill/work', 'test/guards-real'], root), '')
+  t.equal(
+    await run(
+      ['gofmt', '-l', 'clients/go', 'bench/peers/go', 'test/drill/work', 'test/endings', 'test/guards-real'],
+      root,
+    ),
+    '',
+  )
 })
 
 t.test('the tests pass under the race detector, on virtual time and with a real node', { ...options }, async (t) => {

@@ -11,7 +11,8 @@ t.setTimeout(300_000)
 const { directory, tool, build } = packageTools(t)
 
 t.test('ruff accepts the source and its tests, and mypy the source', async (t) => {
-  const sources = ['--config', 'pyproject.toml', '.', join(root, 'bench/peers/python'), join(root, 'test/drill/work')]
+  const programs = ['bench/peers/python', 'test/drill/work', 'test/endings/programs'].map((path) => join(root, path))
+  const sources = ['--config', 'pyproject.toml', '.', ...programs]
   t.equal(await tool(['ruff', 'check', '--quiet', ...sources]), '')
   t.equal(await tool(['ruff', 'format', '--diff', '--quiet', ...sources]), '')
   t.match(await tool(['mypy']), /^Success/)
