@@ -50,7 +50,7 @@ function nodeClient(): Client {
       "'report', '30 2 * * *'": 'process.env.JOB, process.env.CRON',
       'drainMs: 600_000': 'drainMs: process.env.DRAIN * 1000',
       "'orders', 12": 'process.env.GROUP, Number(process.env.PARTITIONS)',
-      'await stopped': 'startOtherWork(client)\nawait stopped',
+      'await client.closed': 'startOtherWork(client)\nawait client.closed',
     },
   )
   const files = {
