@@ -5,7 +5,7 @@
 export const removedCommands: readonly string[] = []
 
 /** Exports, flags, exit codes and variables. */
-export const removedPackageNames: readonly string[] = []
+export const removedPackageNames: readonly string[] = ['flag holdfast close-sessions --revoke']
 
 /** Exported types. */
 export const removedTypes: readonly string[] = []

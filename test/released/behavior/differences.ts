@@ -18,8 +18,8 @@ const unstableFields = [
 
 /** The parts of a string that differ in every run, and what stands for them. */
 const placeholders = [
-  // A scheduler's cursor is opaque to clients, so a release may add to it.
-  [/(?<=^")Wz[\w-]{20,}/g, '<cursor>'],
+  // The cursors of a scheduler and of a lock's pages are opaque to clients, and contain times or tokens.
+  [/(?<=^")(Wz|aDo)[\w-]{20,}/g, '<cursor>'],
   [/\d{4}-\d\d-\d\dT[\d:.]+/g, '<time>'],
   [/127\.0\.0\.1:\d+/g, '<address>'],
   [/[\da-f][\da-f.-]{11,}/g, '<id>'],

@@ -8,7 +8,7 @@ import { BootstrapFile } from '../../../src/storage/bootstrap-store.ts'
 import { root } from '../../support/checkout.ts'
 import { RunningProcess } from '../../support/processes/command-line.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
-import { ClusterNode, ProcessCluster, until } from '../../support/processes/process-cluster.ts'
+import { ClusterNode, freePortRange, ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import { fileOf, pythonPathOf, startScript } from '../builds.ts'
 import type { Build } from '../builds.ts'
 import { isSuccess } from './recordings.ts'
@@ -17,7 +17,7 @@ import type { Recording, Result } from './recordings.ts'
 const countersPerScenarioMax = 10_000
 
 export async function play(t: Test, build: Build, steps: readonly string[]): Promise<Recording> {
-  const player = new Player(t, build, await ProcessCluster.prepare(t, 3))
+  const player = new Player(t, build, await ProcessCluster.prepare(t, 3), 1 + (await freePortRange(3)))
   for (const step of steps)
     await player.play(step).catch((cause: unknown) => {
       throw new Error(`${build.version} cannot run the step "${step}": ${String(cause)}`, { cause })
@@ -38,11 +38,11 @@ class Player {
   /** How far above 1 the cluster's tokens and session IDs started. Steps and results count them from 1. */
   #counterOffset = 0
 
-  constructor(t: Test, build: Build, layout: ProcessCluster) {
+  constructor(t: Test, build: Build, layout: ProcessCluster, freePort: number) {
     this.#t = t
     this.#build = build
     this.#layout = layout
-    this.#variables.set('dir', layout.directory)
+    this.#variables.set('dir', layout.directory).set('freePort', String(freePort))
     for (const { id, url, place } of layout.nodes) {
       this.#nodes.set(
         id,
@@ -68,6 +68,7 @@ class Player {
     if (verb === 'flags') return void this.#commonFlags.push(subject, ...rest)
     if (verb === 'kill') return this.#node(subject).kill()
     if (verb === 'wipe') return rmSync(this.#node(subject).directory, { recursive: true })
+    if (verb === 'background') return this.#startCommand(rest)
     if (verb === 'let') return this.#define(subject, rest)
     if (verb === 'until') return this.#poll(words.slice(1))
     if (verb === 'python') return this.#store(line, await this.#runPython(program))
@@ -137,6 +138,17 @@ class Player {
   }
 
   /** Repeats `STEP` until it succeeds, or `STEP ~ PATTERN` until its result matches. */
+  async #startCommand(words: readonly string[]): Promise<void> {
+    const [args = '', text = ''] = words.join(' ').split(' ~ ')
+    const program = fileOf(this.#build, 'cli/main.js')
+    const { child, output, exit } = startScript([program, ...args.split(' ')], {}, this.#layout.directory)
+    this.#t.teardown(async () => {
+      child.kill('SIGTERM')
+      await exit
+    })
+    await until(`the command prints ${text}`, async () => output.out.includes(text), 100)
+  }
+
   async #poll(words: readonly string[]): Promise<void> {
     const [step = '', pattern] = words.join(' ').split(' ~ ')
     const attempt = async (): Promise<Result> => {

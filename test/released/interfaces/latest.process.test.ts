@@ -17,7 +17,13 @@ function versionsOf(t: Test, path: string) {
 }
 
 t.test(`the Python client keeps the interface of ${latestRelease.version}`, { timeout }, async (t) => {
-  t.strictSame(await pythonBreaks(versionsOf(t, 'clients/python/src')), [])
+  // Only the `with` statement calls these methods, which now name its three arguments in order to see the exception.
+  const isDeliberate = (change: string): boolean => /\.(AsyncClient\.__aexit|(Client|Running)\.__exit)__\(/.test(change)
+  const changes = await pythonBreaks(versionsOf(t, 'clients/python/src'))
+  t.strictSame(
+    changes.filter((change) => !isDeliberate(change)),
+    [],
+  )
 })
 
 t.test(`the Go client keeps the interface of ${latestRelease.version}`, { timeout }, async (t) => {
