@@ -10,7 +10,7 @@ import type { Contender } from './system.ts'
 
 const installer = fileURLToPath(new URL('../../scripts/system-packages.mjs', import.meta.url))
 
-const libraries = ['etcd3@1.1.2', 'node-zookeeper-client@1.1.3']
+const libraries = ['etcd3@1.1.2', 'node-zookeeper-client@1.2.1']
 const cache = join(thisBuild.directory, 'node_modules/.cache/holdfast-bench', libraries.join('+'))
 
 export function installLibraries(): void {

@@ -1,4 +1,5 @@
 // Runs programs/fake-timers.cjs under Vitest and Jest, each with its own fake timers.
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { fullTarball } from '../package/projects.ts'
@@ -29,7 +30,8 @@ for (const [name, { command, extension, prelude }] of Object.entries(runners)) {
     const application = new Application(t, fullTarball)
     const { variables } = await application.startCluster(t)
     application.write(`timers.test.${extension}`, `${prelude}\ndefineTests({ runner: '${name}', timers, load })`)
-    const report = JSON.parse(await application.run([...command, '--testTimeout=120000'], variables))
+    await application.run([...command, '--testTimeout=120000', '--outputFile=report.json'], variables)
+    const report = JSON.parse(readFileSync(join(application.directory, 'report.json'), 'utf8'))
     t.has(report, { numPassedTests: 7, numFailedTests: 0 })
   })
 }

@@ -120,7 +120,7 @@ export const prisma6: Generator = async (t, database, setting) => {
   await database.query(await runInProject(t, { files, args }))
 }
 
-/** This does what `prisma db update` does, through the control API, because that command needs Node.js 22. */
+/** This does what `prisma db update` does, through the control API, because the fixture's `prisma` command is Prisma 7's. */
 export const prisma8: Generator = async (t, { url }, setting) => {
   const files = {
     'contract.prisma': `// use prisma-8

@@ -35,7 +35,7 @@ t.test('npm installs it where engines are strict; ES modules and CommonJS get th
 
 for (const manager of ['yarn', 'pnpm'])
   t.test(`${manager} installs it`, async (t) => {
-    const project = createProject(t).using(installTools(t, `${manager}@${manager === 'yarn' ? 1 : 10}`))
+    const project = createProject(t).using(installTools(t, `${manager}@${manager === 'yarn' ? 1 : 12}`))
     project.run(manager, 'add', fullTarball)
     runsCluster(t, project)
   })

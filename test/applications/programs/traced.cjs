@@ -4,11 +4,15 @@ const [tracer, collector] = process.argv.slice(2)
 /** Each function starts a tracer, and returns a function that runs work in a span and then sends the spans. */
 const tracers = {
   opentelemetry() {
+    const { context, propagation } = require('@opentelemetry/api')
+    const { AsyncLocalStorageContextManager } = require('@opentelemetry/context-async-hooks')
+    const { W3CTraceContextPropagator } = require('@opentelemetry/core')
     const { HttpInstrumentation } = require('@opentelemetry/instrumentation-http')
-    const { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } = require('@opentelemetry/sdk-trace-node')
+    const { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } = require('@opentelemetry/sdk-trace')
     const exporter = new InMemorySpanExporter()
-    const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] })
-    provider.register()
+    const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] })
+    context.setGlobalContextManager(new AsyncLocalStorageContextManager())
+    propagation.setGlobalPropagator(new W3CTraceContextPropagator())
     new HttpInstrumentation().setTracerProvider(provider)
     return async (work) => {
       await work()
