@@ -40,8 +40,6 @@ export interface MongoServer {
   connect(t: Test, port?: number): MongoDatabase
   /** Sets how long transactions may last, until the given test ends. */
   limitTransactions(t: Test, seconds: number): Promise<void>
-  /** Aborts the transaction of a session without telling its client, as that limit does. */
-  abortTransaction(session: MongoSession): Promise<void>
 }
 
 const mongodb = loadDriver('node', 'mongodb') as { MongoClient: new (url: string, options: object) => MongoClient }
@@ -87,6 +85,5 @@ export async function startMongodb(t: Test): Promise<MongoServer> {
       const { was } = await admin.command({ setParameter: 1, transactionLifetimeLimitSeconds: seconds })
       owner.teardown(() => admin.command({ setParameter: 1, transactionLifetimeLimitSeconds: was }))
     },
-    abortTransaction: async ({ id }) => void (await admin.command({ killSessions: [id] })),
   }
 }

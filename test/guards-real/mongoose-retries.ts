@@ -1,7 +1,7 @@
 // Tests the Mongoose recipe in transactions that the driver retries after `save`.
 import { randomUUID } from 'node:crypto'
 import type { Test } from 'tap'
-import type { MongoServer, MongoSession } from './mongodb-server.ts'
+import type { MongoClient, MongoServer, MongoSession } from './mongodb-server.ts'
 import { openAccounts } from './mongoose.ts'
 import type { AccountModel } from './mongoose.ts'
 import { importMongoRecipe } from './scenarios/mongodb.ts'
@@ -20,7 +20,7 @@ export async function testMongooseRetries(t: Test, server: MongoServer): Promise
   const current = await openAccounts(t, server.port)
   const oldest = await openAccounts(t, server.port, 'mongoose-9.12.2')
   const tooOld = await openAccounts(t, server.port, 'mongoose-9.12.1')
-  const balanceAfter = (deposit: Deposit): Promise<unknown> => depositWithRetry(t, server, deposit)
+  const balanceAfter = (deposit: Deposit): Promise<unknown> => depositWithRetry(t, deposit)
 
   for (const failure of ['a write conflict', 'an abort'] as const) {
     for (const Account of [current, oldest, tooOld]) {
@@ -40,7 +40,7 @@ export async function testMongooseRetries(t: Test, server: MongoServer): Promise
 }
 
 /** Deposits 100 in a transaction whose first attempt fails after `save`, and returns the stored balance. */
-async function depositWithRetry(t: Test, server: MongoServer, deposit: Deposit): Promise<unknown> {
+async function depositWithRetry(t: Test, deposit: Deposit): Promise<unknown> {
   const { Account, document, failure, transact = withMongooseGuard } = deposit
   const _id = randomUUID()
   const fence = { resource: _id, token: 34 }
@@ -55,7 +55,7 @@ async function depositWithRetry(t: Test, server: MongoServer, deposit: Deposit):
   }
 
   async function fail(session: MongoSession): Promise<void> {
-    if (failure === 'an abort') return server.abortTransaction(session)
+    if (failure === 'an abort') return abortTransaction(db.client, session)
     await accounts.updateOne({ _id: 'contended' }, { $inc: { balance: 1 } }, { upsert: true })
     await accounts.updateOne({ _id: 'contended' }, { $inc: { balance: 1 } }, { upsert: true, session })
   }
@@ -70,4 +70,9 @@ async function depositWithRetry(t: Test, server: MongoServer, deposit: Deposit):
   })
   t.ok(attempts > 1, 'the driver has retried')
   return (await accounts.findOne({ _id }))?.['balance']
+}
+
+/** Aborts the transaction on the server, without telling the session. Only Mongoose's own driver can encode its id. */
+async function abortTransaction(client: MongoClient, { id }: MongoSession): Promise<void> {
+  await client.db('admin').command({ killSessions: [id] })
 }

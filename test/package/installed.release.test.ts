@@ -33,10 +33,15 @@ t.test('npm installs it where engines are strict; ES modules and CommonJS get th
   compile(project, 'app.ts')
 })
 
-for (const manager of ['yarn', 'pnpm'])
+const managers = [
+  { manager: 'yarn', major: 1, flags: [] },
+  { manager: 'pnpm', major: 12, flags: ['--ignore-scripts'] },
+]
+
+for (const { manager, major, flags } of managers)
   t.test(`${manager} installs it`, async (t) => {
-    const project = createProject(t).using(installTools(t, `${manager}@${manager === 'yarn' ? 1 : 12}`))
-    project.run(manager, 'add', fullTarball)
+    const project = createProject(t).using(installTools(t, `${manager}@${major}`))
+    project.run(manager, 'add', ...flags, fullTarball)
     runsCluster(t, project)
   })
 
