@@ -53,7 +53,8 @@ function start(): void {
   if (holder === 'leader') void client.lead(name, work)
   else if (holder === 'schedule') client.schedule(name, '@every 1h', work, { catchUpMs: 3_600_000 })
   else if (holder === 'partitions') client.partitions(name, 1, work)
-  else innermost.withLock(name, work).catch(console.error)
+  else if (session !== null) session.withLock(name, work).catch(console.error)
+  else client.withLock(name, work).catch(console.error)
 }
 
 async function serve(): Promise<void> {
