@@ -1,5 +1,6 @@
 // The histories of the search must keep reaching every kind of eviction, in each cluster version that changed the rule.
 import t from 'tap'
+import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
 import { createRandom } from '../support/random.ts'
 import { checkEvictions } from './eviction-property.ts'
 
@@ -8,7 +9,10 @@ t.test(
   async (t) => {
     const seen = new Set<string>()
     for (let seed = 1; seed <= 18; seed++) checkEvictions(createRandom(seed), seen)
-    const inEach = [9, 10, 11].flatMap((version) => [`premature in ${version}`, `routine in ${version}`])
+    const inEach = [9, 10, newestClusterVersion].flatMap((version) => [
+      `premature in ${version}`,
+      `routine in ${version}`,
+    ])
     t.same(seen, new Set([...inEach, 'overtaking in 10', 'overtaking in 11']))
   },
 )
