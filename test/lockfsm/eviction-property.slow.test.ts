@@ -13,6 +13,6 @@ t.test(
       `premature in ${version}`,
       `routine in ${version}`,
     ])
-    t.same(seen, new Set([...inEach, 'overtaking in 10', 'overtaking in 11']))
+    t.same(seen, new Set([...inEach, 'overtaking in 10', `overtaking in ${newestClusterVersion}`]))
   },
 )
