@@ -26,7 +26,10 @@ interface Holding {
 
 const holders: Readonly<Record<string, (client: LockClient, name: string) => Promise<Holding>>> = {
   exclusive: async (client, name) => holdingOf(await client.acquire(name)),
-  session: async (client, name) => ({ lock: await (await client.session()).acquire(name) }),
+  async session(client, name) {
+    const session = await client.session()
+    return { lock: await session.acquire(name), release: () => session.close() }
+  },
   async election(client, name) {
     const election = client.elect(name)
     return { lock: await election.elected(), release: () => election.resign() }
