@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { tokenIn } from '../support/processes/http-client.ts'
-import { current, isAtLeast } from './builds.ts'
+import { isAtLeast } from './builds.ts'
 import type { Build } from './builds.ts'
 import { MixedCluster } from './mixed-cluster.ts'
 import type { ClusterOptions, Member } from './mixed-cluster.ts'
@@ -39,12 +39,10 @@ export async function expectRestore(
   const member = cluster.member(0)
   t.has(await member.post(`/v1/sessions/${session}/renew`), { status: 410 })
   t.has(await member.post(`${lock}/release`, { token }), { status: 412 })
-  if (build === current) {
-    t.match(await member.post(`${lock}/acquire`), { status: 423, body: { detail: /quarantine/ } })
-    await member.post('/v1/cluster/quarantine/shorten', { remainingMs: 0 })
-  }
+  t.match(await member.post(`${lock}/acquire`), { status: 423, body: { detail: /quarantine/ } })
+  await member.post('/v1/cluster/quarantine/shorten', { remainingMs: 0 })
   t.ok(tokenIn(await member.post(`${lock}/acquire`)) > token, 'fencing tokens keep growing')
-  if (build === current && isAtLeast(release, '0.2.0')) await expectRunDone(t, member)
+  if (isAtLeast(release, '0.2.0')) await expectRunDone(t, member)
 }
 
 export async function completeRun(member: Member): Promise<void> {
