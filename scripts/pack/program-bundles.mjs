@@ -1,5 +1,5 @@
-// Bundles the node, the CLI and the libraries, so that they start quickly. Node.js 20 takes over a millisecond for each ES
-// module, and an `import` of a built-in module also loads all of its lazy parts. The programs are therefore CommonJS. All
+// Bundles the node, the CLI and the libraries, so that they start quickly. Node.js resolves and reads each ES
+// module separately, and an `import` of a built-in module also loads all of its lazy parts. The programs are therefore CommonJS. All
 // bundles are at the depth of the compiled modules, so the relative path of package.json holds.
 //
 // Packages that a node needs only a few files of are bundled or copied here too, so that users do not install them.
