@@ -28,7 +28,7 @@ const routine = [
 
 /** Warnings that a stall of the machine can cause at any moment. Its consequences for the work would show in the ledger. */
 const stalls = [
-  /the cluster is unavailable, and the client keeps trying/,
+  /the cluster is unavailable, and the client keeps trying|the cluster is available again/,
   /no node of the cluster has been available|the cluster is responding again/,
   /stopped without learning whether it missed a run/,
   /the process is starved of CPU/,
