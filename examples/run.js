@@ -38,7 +38,7 @@ async function startCluster() {
 
 /** Starts a temporary PostgreSQL server from Debian's packages, as the guard tests do. */
 async function startDatabase() {
-  const { startPostgres } = await import('../test/guards-real/postgres-server.ts')
+  const { startPostgres } = await import('../test/support/stores/postgres-server.ts')
   try {
     return (await startPostgres({ teardown: (stop) => stops.push(stop) })).url
   } catch (error) {

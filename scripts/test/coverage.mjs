@@ -28,7 +28,7 @@ export async function withCoverage(runTests) {
 }
 
 /**
- * Prints what test/python/pytest.ts has recorded, if it ran.
+ * Prints what test/clients/python/pytest.ts has recorded, if it ran.
  * @param {string} directory
  * @returns {number} An exit code.
  */

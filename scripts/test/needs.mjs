@@ -168,7 +168,7 @@ export const linux = {
 /** @type {Need} The earlier releases, compiled from the git history. */
 export const releases = {
   obstacle: () => (existsSync('.git') && !existsSync('.git/shallow') ? null : 'it needs the full git history'),
-  install: () => run(process.execPath, 'test/released/compile.ts'),
+  install: () => run(process.execPath, 'test/system/released/compile.ts'),
 }
 
 /**
@@ -178,7 +178,7 @@ export const releases = {
 export function release(version) {
   return {
     obstacle: releases.obstacle,
-    install: () => run(process.execPath, 'test/released/compile.ts', version),
+    install: () => run(process.execPath, 'test/system/released/compile.ts', version),
   }
 }
 
@@ -249,7 +249,7 @@ export function goModules(directory, { tools = [] } = {}) {
   async function install() {
     await go.install()
     await run('go', '-C', directory, 'mod', 'download')
-    // Go's build cache has the tool only for these settings, which are those of test/go/go.ts without the race detector.
+    // Go's build cache has the tool only for these settings, which are those of test/support/languages/go.ts without the race detector.
     const settings = ['GOFLAGS=-trimpath -buildvcs=false', 'CGO_ENABLED=1', 'CC=gcc']
     for (const tool of tools) await run('env', ...settings, 'go', '-C', directory, 'tool', '-n', tool)
   }

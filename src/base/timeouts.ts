@@ -1,4 +1,4 @@
-// The durations that depend on each other across modules. test/base/timeouts.test.ts asserts their order, also against
+// The durations that depend on each other across modules. test/modules/base/timeouts.test.ts asserts their order, also against
 // the constants of the lock table, which stay with its rules because only a new cluster version may change them.
 
 /** How long a call, a read or a leadership transfer waits for a leader before it fails. */

@@ -1,5 +1,5 @@
 // A copy of guards/postgres.sql, as code so that bundlers include it. Edit that file, and then run
-// `UPDATE=1 npm test -- test/guard/postgres-copies.test.ts`.
+// `UPDATE=1 npm test -- test/modules/guard/postgres-copies.test.ts`.
 export const postgresScript: string = `-- Holdfast's fencing guard for PostgreSQL 13 or later.
 --
 -- Each grant of a Holdfast lock has a fencing token, which is higher than all earlier tokens. A process can stall, lose

@@ -1,4 +1,4 @@
-// Asserts the invariants of a single member's state and steps (C02, C08, C09, C12, C13 and C15 of test/CATALOGUE.md).
+// Asserts the invariants of a single member's state and steps (C02, C08, C09, C12, C13 and C15 of test/FAILURE-MODES.md).
 // `checkTransition` is cheap and runs in production. `checkState` walks the whole state and runs after every step in
 // tests and in the simulator. The simulator also checks cross-member invariants: election safety and log matching.
 import { assert } from '../base/assert.ts'

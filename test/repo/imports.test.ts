@@ -1,7 +1,7 @@
 // The import rules: which module may import which, the order of the layers inside a module, and no cycles. Imports of
 // types count, too.
 import t from 'tap'
-import { importsOf, sourcesIn } from './sources.ts'
+import { importsOf, sourcesIn } from '../support/sources.ts'
 
 /** What each module of src may import besides itself and `base`. A path stands for everything below it. */
 const modules: Record<string, { values?: string[]; types?: string[] }> = {
@@ -97,9 +97,9 @@ const layers: Record<string, string[]> = {
   'src/client': ['shared', 'calls', 'renewal', 'locks', 'jobs', 'watching', 'partitions'],
   'src/cli': ['output', 'common', 'supervise', 'commands'],
   'src/local': ['machine', 'cluster', 'script'],
-  'test/sim': [
+  'test/search/sim': [
     ...['engine', 'machines', 'scenario', 'coverage', 'checks', 'clients', 'world', 'faults', 'renewal', 'runner'],
-    ...['calls', 'redis', 'liveness', 'workers', 'overload', 'histories', 'properties', 'core'],
+    ...['calls', 'redis', 'liveness', 'workers', 'overload', 'histories', 'partitions', 'core'],
     ...['service', 'access', 'limits', 'timed'],
   ],
 }

@@ -3,7 +3,7 @@ import t from 'tap'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { root } from '../support/checkout.ts'
-import { read } from './sources.ts'
+import { read } from '../support/sources.ts'
 
 interface LockedPackage {
   readonly resolved?: string

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { join } from 'node:path'
 import { root } from '../support/checkout.ts'
-import { read } from './sources.ts'
+import { read } from '../support/sources.ts'
 
 interface Group {
   readonly name: string
@@ -33,7 +33,7 @@ t.test(
   async (t) => {
     const environmentsIn = (tiers: readonly string[]) =>
       (groupsInTiers(tiers) as readonly Group[])
-        .filter(({ files = [] }) => files.map(sourceOf).includes('test/lockfsm/apply.test.ts'))
+        .filter(({ files = [] }) => files.map(sourceOf).includes('test/modules/lockfsm/apply.test.ts'))
         .map(({ env }) => env)
     t.strictSame(environmentsIn(['quick', 'long', 'release']), [{}])
     t.strictSame(environmentsIn(['quick', 'long']), [{ TEST_RUNS: 'reduced' }])

@@ -24,15 +24,16 @@ async function runStalled(t: Test, jobs: readonly { phase: string; body: string 
 t.test('the name of a file decides its tier and phase, and its directory decides its suite', async (t) => {
   const placeOf = (file: string) =>
     groupsOf([`test/${file}.test.ts`]).map(({ name, tier, phase }: Record<string, string>) => [name, tier, phase])
-  t.strictSame(placeOf('redis/lua'), [['unit', 'quick', 'in-process']])
-  t.strictSame(placeOf('redis/lua.slow'), [['slow-unit', 'long', 'in-process']])
-  t.strictSame(placeOf('redis/lua.process'), [['redis', 'long', 'processes']])
-  t.strictSame(placeOf('cli/flock/loss.deadline'), [['flock', 'long', 'deadlines']])
-  t.strictSame(placeOf('released/upgrade.release'), [['released', 'release', 'processes']])
+  t.strictSame(placeOf('modules/redis/lua'), [['unit', 'quick', 'in-process']])
+  t.strictSame(placeOf('modules/redis/lua.slow'), [['slow-unit', 'long', 'in-process']])
+  t.strictSame(placeOf('modules/redis/lua.process'), [['redis', 'long', 'processes']])
+  t.strictSame(placeOf('modules/cli/flock/loss.deadline'), [['flock', 'long', 'deadlines']])
+  t.strictSame(placeOf('system/released/upgrade.release'), [['released', 'release', 'processes']])
   t.strictSame(placeOf('new/loss.lease.release'), [['system', 'release', 'leases']])
   t.strictSame(placeOf('new/loss.deadline.release'), [['system', 'release', 'deadlines']])
-  for (const file of ['sim/smoke', 'sim/seeds.slow', 'sim/seeds.release']) t.equal(placeOf(file)[0][0], 'sim')
-  t.throws(() => placeOf('cli/run.proces'), { message: /unknown suffix "proces"/ })
+  for (const file of ['search/sim/smoke', 'search/sim/seeds.slow', 'search/sim/seeds.release'])
+    t.equal(placeOf(file)[0][0], 'sim')
+  t.throws(() => placeOf('modules/cli/run.proces'), { message: /unknown suffix "proces"/ })
 })
 
 t.test('a stall stops orphans too, and does not continue a process that the test has stopped', async (t) => {

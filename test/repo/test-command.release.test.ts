@@ -6,10 +6,10 @@ import { pathToFileURL } from 'node:url'
 import { root } from '../support/checkout.ts'
 import { node, npmTest } from './run-node.ts'
 
-const file = 'test/raft/quorum.test.ts'
+const file = 'test/modules/raft/quorum.test.ts'
 
 t.test('--grep shows the other tests as skipped, and fails if no file has a match', async (t) => {
-  t.match(npmTest('test/base/transient.test.ts', file, '--grep', 'majorit'), {
+  t.match(npmTest('test/modules/base/transient.test.ts', file, '--grep', 'majorit'), {
     status: 0,
     stdout: /# SKIP[^]*# Subtest/,
   })
@@ -25,7 +25,7 @@ t.test('a single file gets the exact patterns of the runner', async (t) => {
 })
 
 t.test('the tests of the CLI also pass if nohup has started the runner', async (t) => {
-  const script = 'nohup "$0" scripts/test/main.mjs test/cli/under-lock.test.ts'
+  const script = 'nohup "$0" scripts/test/main.mjs test/modules/cli/under-lock.test.ts'
   const { status } = spawnSync('bash', ['-c', script, process.execPath], {
     cwd: root,
     env: { PATH: process.env['PATH'] },
@@ -45,17 +45,17 @@ t.test('a file runs even if a program of its suite cannot be installed', async (
 })
 
 t.test('a directory runs only its own files, and the coverage report lists every module', async (t) => {
-  const { status, stdout } = npmTest('test/lockfsm/state/', '--coverage')
+  const { status, stdout } = npmTest('test/modules/lockfsm/state/', '--coverage')
   t.equal(status, 0)
-  t.same(new Set(stdout.match(/(?<=^ok .* )test\/.*\//gm)), new Set(['test/lockfsm/state/']))
+  t.same(new Set(stdout.match(/(?<=^ok .* )test\/.*\//gm)), new Set(['test/modules/lockfsm/state/']))
   t.match(stdout, /^ src\/lockfsm\/state +\| +[1-9]/m)
   for (const module of ['client', 'service', 'cli']) t.match(stdout, new RegExp(`^ src/${module} +\\|`, 'm'))
 })
 
 t.test("tap's own runner runs a source file that starts the compiler and another process", async (t) => {
-  t.match(node('node_modules/.bin/tap', 'test/base/unique-id.test.ts'), {
+  t.match(node('node_modules/.bin/tap', 'test/modules/base/unique-id.test.ts'), {
     status: 0,
-    stdout: /^ok 1 - test\/base\/unique-id/m,
+    stdout: /^ok 1 - test\/modules\/base\/unique-id/m,
   })
 })
 

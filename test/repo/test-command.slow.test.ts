@@ -2,12 +2,12 @@
 import t from 'tap'
 import { npmTest } from './run-node.ts'
 
-const file = 'test/raft/quorum.test.ts'
+const file = 'test/modules/raft/quorum.test.ts'
 
 t.test('a mistake in the arguments gets a message of one line', async (t) => {
   for (const args of [
     ['test/missing'],
-    ['test/raft/scripts'],
+    ['test/modules/raft/scripts'],
     [file, '--typo'],
     ['unit', '--grep', 'x'],
     ['unit', file],

@@ -1,7 +1,7 @@
 // Conventions that the linter cannot check.
 import t from 'tap'
 import { posix } from 'node:path'
-import { read, sourcesIn } from './sources.ts'
+import { read, sourcesIn } from '../support/sources.ts'
 
 t.test('every source file starts with a comment on its purpose', async (t) => {
   const missing = sourcesIn('src').filter((file) => !/^(#!.*\n)?\/(\/|\*\*) \S/.test(read(file)))

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../support/checkout.ts'
-import { read } from './sources.ts'
+import { read } from '../support/sources.ts'
 
 const skip = existsSync(join(root, '.git')) ? false : 'it needs a git repository'
 

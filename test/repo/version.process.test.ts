@@ -6,7 +6,7 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../support/checkout.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { read } from './sources.ts'
+import { read } from '../support/sources.ts'
 
 const { version } = JSON.parse(read('package.json'))
 const files = execFileSync('git', ['grep', '-lF', version], { cwd: root, encoding: 'utf8' }).trim().split('\n')

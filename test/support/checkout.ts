@@ -8,7 +8,7 @@ export const root = join(import.meta.dirname, '../../')
 /** The runner sets this variable after its own build (scripts/test/runner.mjs). */
 let isBuilt = process.env['TEST_BUILT_CHECKOUT'] === root
 
-/** Returns the absolute path of a file in the repository, such as `test/sim/main.ts`. */
+/** Returns the absolute path of a file in the repository, such as `test/search/sim/main.ts`. */
 export function fromRoot(path: string): string {
   return join(root, path)
 }

@@ -1,5 +1,5 @@
 // fast-check, configured for repeatable results. Every property uses the seed in PROPERTY_SEED, or 1, so it draws the
-// same values whichever tests ran before it. A hunt (test/hunt) sets fresh seeds.
+// same values whichever tests ran before it. A hunt (test/search/hunt) sets fresh seeds.
 import * as fc from 'fast-check'
 
 export const propertySeed = Number(process.env['PROPERTY_SEED'] || 1)

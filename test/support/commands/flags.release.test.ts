@@ -9,7 +9,7 @@ t.test('--help prints the opening comment of a command’s file', async (t) => {
     ['chaos', '--minutes M'],
     ['mutants', '--update'],
   ] as const) {
-    const program = fromRoot(`test/${command}/main.ts`)
+    const program = fromRoot(`test/search/${command}/main.ts`)
     const { status, stdout } = spawnSync(process.execPath, [program, '--help'], { encoding: 'utf8' })
     t.equal(status, 0, command)
     t.match(stdout, option)
@@ -18,7 +18,7 @@ t.test('--help prints the opening comment of a command’s file', async (t) => {
 })
 
 t.test('an invalid flag is rejected with a one-line error', async (t) => {
-  const program = fromRoot('test/sim/main.ts')
+  const program = fromRoot('test/search/sim/main.ts')
   for (const [wrong, told] of [
     [['--sedes', '4'], /'--sedes'/],
     [['--seeds', 'four'], /--seeds must be a whole number, not four/],

@@ -8,8 +8,8 @@ import { fromRoot } from '../checkout.ts'
 import { temporaryDirectory } from '../temporary-directory.ts'
 
 const commands = [
-  { name: 'fuzz:disk', program: 'test/storage/fuzz-disk.ts' },
-  { name: 'chaos', program: 'test/chaos/main.ts' },
+  { name: 'fuzz:disk', program: 'test/search/fuzz-disk/main.ts' },
+  { name: 'chaos', program: 'test/search/chaos/main.ts' },
 ]
 
 for (const { name, program } of commands) {

@@ -23,19 +23,19 @@ export function blocksOf(page: string): readonly Block[] {
   }))
 }
 
-/** test/redis runs the programs of these pages, which need Redis libraries. */
+/** test/modules/redis runs the programs of these pages, which need Redis libraries. */
 export const redisPages = ['docs/guides/redis.md', 'docs/reference/redis-libraries.md']
 
-/** test/drill runs the recipes of this page, which run until they are stopped. */
+/** test/search/drill runs the recipes of this page, which run until they are stopped. */
 export const deploymentGuide = 'docs/guides/deploying.md'
 
-/** test/drill runs the transactions of this page as the work of those recipes. */
+/** test/search/drill runs the transactions of this page as the work of those recipes. */
 export const transactionGuide = 'docs/guides/transactions.md'
 
-/** test/web-requests runs the servers of this page. */
+/** test/integrations/web-requests runs the servers of this page. */
 const webGuide = 'docs/guides/web-requests.md'
 
-/** test/install/debian runs the commands of this page on several hosts. */
+/** test/integrations/install/debian runs the commands of this page on several hosts. */
 export const productionGuide = 'docs/operations/production.md'
 
 /** The reference pages that continue a guide for developers. */
@@ -43,7 +43,7 @@ const developerReference = ['client-protocol', 'guards', 'jobs', 'redis', 'run']
   (name) => `docs/reference/${name}.md`,
 )
 
-/** The pages of the stores whose programs are complete. test/guards-real runs the recipes of the other stores. */
+/** The pages of the stores whose programs are complete. test/integrations/stores runs the recipes of the other stores. */
 const fencingPages = ['postgresql-node', 'redis', 'files', 'multi-locks'].map(
   (name) => `docs/guides/fencing/${name}.md`,
 )
@@ -61,7 +61,7 @@ export function developerBlocks(): readonly Block[] {
     .flatMap(blocksOf)
 }
 
-/** Whether a block needs PostgreSQL or Redis. test/guards-real/docs.release.test.ts runs such blocks. */
+/** Whether a block needs PostgreSQL or Redis. test/integrations/stores/docs.release.test.ts runs such blocks. */
 export function needsDatabase({ text }: Block): boolean {
   return /process\.env\.(DATABASE|REDIS)_URL/.test(text)
 }

@@ -1,4 +1,4 @@
-// A worker that shares 24 partitions, for test/cluster/crash-loop.release.test.ts. It prints how many it runs, at its start and
+// A worker that shares 24 partitions, for test/system/cluster/crash-loop.release.test.ts. It prints how many it runs, at its start and
 // after every change.
 import { once } from 'node:events'
 import { LockClient } from '../../../src/client/index.ts'

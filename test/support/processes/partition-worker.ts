@@ -1,4 +1,4 @@
-// A worker that shares 64 partitions and schedules a job, for test/cluster/rolling-deployment.release.test.ts. It prints what it
+// A worker that shares 64 partitions and schedules a job, for test/system/cluster/rolling-deployment.release.test.ts. It prints what it
 // starts and stops as JSON lines. The job runs until SIGUSR2, and SIGTERM closes the client. Arguments: the time at which
 // the job is due, and `catchUpMs`.
 import { once } from 'node:events'

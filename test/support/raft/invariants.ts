@@ -1,6 +1,6 @@
 // The Raft invariants that span several members, or a member and its disk. The world of Raft cores (checks.ts), the
 // simulator and the explorer observe their clusters in different ways, and all pass what they see to these functions. Each
-// message begins with the number of its check in test/CATALOGUE.md. Nothing here calls the core, so a bug in the core
+// message begins with the number of its check in test/FAILURE-MODES.md. Nothing here calls the core, so a bug in the core
 // cannot weaken a check. Invariants within one member's state are in src/raft/invariants.ts.
 import { assert } from '../../../src/base/assert.ts'
 import type { DiskId, Index, NodeId, Term } from '../../../src/base/ids.ts'

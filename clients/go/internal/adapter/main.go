@@ -1,5 +1,5 @@
 // The adapter connects the client to Holdfast's conformance driver.
-// test/conformance/external/README.md describes the protocol.
+// test/clients/conformance/README.md describes the protocol.
 package main
 
 import (

@@ -19,7 +19,7 @@ import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * Connects the client to the conformance driver, whose protocol is in
- * test/conformance/external/README.md. It uses the public API, except for JSON and to shift the
+ * test/clients/conformance/README.md. It uses the public API, except for JSON and to shift the
  * wall clock.
  */
 final class ConformanceAdapter {

@@ -1,8 +1,0 @@
-// Preloaded into `holdfast file`. It tells the parent about each file operation, and waits for its reply.
-import { once } from 'node:events'
-import { interceptFileOperations } from './file-steps.ts'
-
-interceptFileOperations(async (operation) => {
-  process.send?.(operation)
-  await once(process, 'message')
-})

@@ -1,6 +1,0 @@
-// The lock table of the latest release beside that of the current build.
-import t from 'tap'
-import { latestRelease } from './builds.ts'
-import { testSameLockTable } from './lock-table.ts'
-
-await testSameLockTable(t, latestRelease, 8)

@@ -1,5 +1,0 @@
-import t from 'tap'
-import { latestRelease } from './builds.ts'
-import { testUpgradeFrom } from './upgrade.ts'
-
-t.test(`a cluster of ${latestRelease.version}`, (t) => testUpgradeFrom(t, latestRelease))
