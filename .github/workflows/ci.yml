@@ -53,7 +53,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [core, cluster, clients, faults, upgrades, integrations, install, search, mutants]
+        part: [core, operations, languages, faults, upgrades, ecosystem, packaging, exploration, mutants]
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:

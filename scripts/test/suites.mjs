@@ -27,13 +27,13 @@ import {
 /** The parts of the release tier. Each can run on its own machine, and should take less than 40 minutes on two cores. */
 export const parts = [
   'core',
-  'cluster',
-  'clients',
+  'operations',
+  'languages',
   'faults',
   'upgrades',
-  'integrations',
-  'install',
-  'search',
+  'ecosystem',
+  'packaging',
+  'exploration',
   'mutants',
 ]
 
@@ -42,7 +42,8 @@ export const parts = [
  * @property {string} name
  * @property {string} about
  * @property {string} [part] One of `parts`. Only a program that is in no tier has none.
- * @property {string} [directory] It owns the test files in this directory below `test/`.
+ * @property {string} [directory] It owns the test files in this directory below `test/`, and has its name. The
+ * suites that take the remaining files of a kind have an empty one.
  * @property {string[]} [suffixes] It owns only the files with these suffixes. By default, it owns those with real processes.
  * @property {Record<string, string>} [env] Environment variables for its files, except in a run of the release tier.
  * @property {string} [program] A program of the release tier, instead of test files. It passes if it exits with 0.
@@ -91,9 +92,9 @@ export const suites = [
     env: reducedCounts,
   },
   {
-    name: 'system',
+    name: 'processes',
     about: 'real processes: clusters, the CLI, the examples, and the commands in the docs',
-    part: 'cluster',
+    part: 'operations',
     directory: '',
     needs: [
       linux,
@@ -111,7 +112,7 @@ export const suites = [
   {
     name: 'flock',
     about: '`holdfast run` beside flock in bash, dash and zsh, with and without a terminal',
-    part: 'cluster',
+    part: 'operations',
     directory: 'modules/cli/flock/',
     needs: ['zsh', 'make', 'git', 'python3'].map((name) => debian(name)),
     coverage: false,
@@ -136,7 +137,7 @@ export const suites = [
   {
     name: 'interfaces',
     about: 'the public interfaces of the Python, Go and Java clients, compared with the latest release',
-    part: 'clients',
+    part: 'languages',
     directory: 'system/released/interfaces/',
     needs: [
       latestRelease,
@@ -152,7 +153,7 @@ export const suites = [
   {
     name: 'package',
     about: 'the tarballs in fresh projects, with npm, Yarn and pnpm, and from a git URL',
-    part: 'install',
+    part: 'packaging',
     directory: 'integrations/package/',
     releaseNeeds: [debian('git'), chromium],
     before: pack,
@@ -161,16 +162,16 @@ export const suites = [
   {
     name: 'applications',
     about: 'the tarballs with real tracers, the fake timers of Vitest and Jest, and NestJS',
-    part: 'integrations',
+    part: 'ecosystem',
     directory: 'integrations/applications/',
     releaseNeeds: [npmPackages('holdfast-applications', 'test/integrations/applications/packages.json')],
     before: pack,
     coverage: false,
   },
   {
-    name: 'guards',
+    name: 'stores',
     about: 'the guards against PostgreSQL, MySQL, MariaDB, Redis, MongoDB and an S3 server',
-    part: 'integrations',
+    part: 'ecosystem',
     directory: 'integrations/stores/',
     needs: [
       ...[postgresql, debian('redis-server')],
@@ -205,7 +206,7 @@ export const suites = [
   {
     name: 'web-requests',
     about: "the manual's handlers in Express, FastAPI, Django, net/http and Spring Boot, judged by their totals",
-    part: 'integrations',
+    part: 'ecosystem',
     directory: 'integrations/web-requests/',
     needs: [postgresql],
     releaseNeeds: [
@@ -219,7 +220,7 @@ export const suites = [
   {
     name: 'nfs',
     about: "the file guard on the kernel's NFS server with separate clients, in User-mode Linux",
-    part: 'integrations',
+    part: 'ecosystem',
     directory: 'integrations/stores/nfs/',
     releaseNeeds: [
       debian('rsync'),
@@ -234,7 +235,7 @@ export const suites = [
   {
     name: 'python',
     about: 'the Python client: pytest, its linters and its wheel',
-    part: 'clients',
+    part: 'languages',
     directory: 'clients/python/',
     needs: [python, postgresql],
     releaseNeeds: [
@@ -247,7 +248,7 @@ export const suites = [
   {
     name: 'go',
     about: 'the Go client: its linter and tests, the conformance cells and its guide',
-    part: 'clients',
+    part: 'languages',
     directory: 'clients/go/',
     // The race detector needs a C compiler.
     needs: [go, debian('gcc'), optional(debianLibraries(['libc6-dev'])), debian('openssl')],
@@ -263,7 +264,7 @@ export const suites = [
   {
     name: 'java',
     about: 'the Java client: `mvn verify`, the conformance suite, 2,000 locks in a small heap, and its guide',
-    part: 'clients',
+    part: 'languages',
     directory: 'clients/java/',
     needs: [javaClient, debian('openssl')],
     releaseNeeds: [conda('holdfast-java/25', 'gradle', ['openjdk=25', 'gradle']), postgresql, debian('nginx')],
@@ -273,7 +274,7 @@ export const suites = [
   {
     name: 'endings',
     about: 'programs in every client that return, crash, exit or get a signal while their work runs',
-    part: 'clients',
+    part: 'languages',
     directory: 'clients/endings/',
     needs: [python, go, debian('gcc'), optional(debianLibraries(['libc6-dev'])), javaClient],
     hoursMax: 1,
@@ -317,7 +318,7 @@ export const suites = [
   {
     name: 'runtimes',
     about: 'the Node.js client on Bun and Deno: the conformance suite, and both tarballs under faults',
-    part: 'integrations',
+    part: 'ecosystem',
     directory: 'clients/runtimes/',
     releaseNeeds: [linux, debian('openssl'), npmPackages('holdfast-runtimes', 'test/clients/runtimes/packages.json')],
     before: pack,
@@ -327,7 +328,7 @@ export const suites = [
   {
     name: 'redis',
     about: 'the Redis protocol with real client libraries, and beside a real Redis',
-    part: 'integrations',
+    part: 'ecosystem',
     directory: 'modules/redis/',
     needs: [debian('redis-server')],
     releaseNeeds: [
@@ -356,7 +357,7 @@ export const suites = [
   {
     name: 'generators',
     about: 'clients in TypeScript, Go and Java that are generated from the OpenAPI document',
-    part: 'integrations',
+    part: 'ecosystem',
     directory: 'clients/generators/',
     releaseNeeds: [
       npmPackages('holdfast-generators/npm', 'test/clients/generators/typescript/packages.json'),
@@ -377,7 +378,7 @@ export const suites = [
   {
     name: 'monitoring',
     about: 'the alerts and the dashboard, checked by promtool, and a real Prometheus that watches a failing cluster',
-    part: 'cluster',
+    part: 'operations',
     directory: 'system/monitoring/',
     needs: [linux, debian('prometheus', 'promtool')],
     hoursMax: 1,
@@ -386,7 +387,7 @@ export const suites = [
   {
     name: 'console',
     about: 'the console in Chromium',
-    part: 'cluster',
+    part: 'operations',
     directory: 'modules/console/',
     needs: [chromium],
     releaseNeeds: [debian('nginx')],
@@ -394,7 +395,7 @@ export const suites = [
   {
     name: 'site',
     about: "the manual's site, with its links and its search in Chromium",
-    part: 'install',
+    part: 'packaging',
     directory: 'manual/site/',
     releaseNeeds: [chromium, conda('holdfast-mdbook', 'mdbook', ['mdbook=0.5'])],
     usesRegistry: true,
@@ -408,9 +409,9 @@ export const suites = [
     needs: [debian('git'), conda('holdfast-actionlint', 'actionlint', ['actionlint'])],
   },
   {
-    name: 'deploy',
+    name: 'install',
     about: 'the Helm chart and the manifests, also on a real Kubernetes cluster, and the Compose file',
-    part: 'install',
+    part: 'packaging',
     directory: 'integrations/install/',
     needs: [helm, debian('jq')],
     releaseNeeds: [
@@ -430,7 +431,7 @@ export const suites = [
   {
     name: 'debian',
     about: 'the Debian package, the path to production on six hosts, and the container image',
-    part: 'install',
+    part: 'packaging',
     directory: 'integrations/install/debian/',
     usesRegistry: true,
     hoursMax: 2,
@@ -466,7 +467,7 @@ export const suites = [
   {
     name: 'chaos',
     about: 'real processes that are killed, paused, partitioned and wiped',
-    part: 'search',
+    part: 'exploration',
     program: 'test/search/chaos/main.ts',
     args: ['--minutes', '2'],
     needs: [...namespaces, pythonInPath],
@@ -476,7 +477,7 @@ export const suites = [
   {
     name: 'members',
     about: 'hosts in network namespaces that are added, lost and removed under load',
-    part: 'cluster',
+    part: 'operations',
     program: 'test/search/chaos/members/main.ts',
     needs: namespaces,
     coverage: false,
@@ -484,7 +485,7 @@ export const suites = [
   {
     name: 'explore',
     about: 'every interleaving of small clusters',
-    part: 'search',
+    part: 'exploration',
     program: 'test/search/explore/main.ts',
     args: ['--seconds', '12'],
     phase: 'deadlines',
@@ -512,7 +513,7 @@ export const suites = [
   {
     name: 'fuzz-disk',
     about: 'a flipped bit at every byte of small logs and states',
-    part: 'search',
+    part: 'exploration',
     program: 'test/search/fuzz-disk/main.ts',
     phase: 'deadlines',
     hoursMax: 2,

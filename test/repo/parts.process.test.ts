@@ -1,6 +1,7 @@
 // Checks that the parts of the release tier contain every test, and that each can run on its own machine.
 import t from 'tap'
-import { join } from 'node:path'
+import { globSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
 import { root } from '../support/checkout.ts'
 import { read } from '../support/sources.ts'
 
@@ -11,12 +12,12 @@ interface Group {
   readonly env?: Readonly<Record<string, string>>
 }
 
-const { allGroups, groupsInTiers, sourceOf, testsIn } = await import(join(root, 'scripts/test/files.mjs'))
+const { allGroups, groupsInTiers, testsIn } = await import(join(root, 'scripts/test/files.mjs'))
 const { parts, suites } = await import(join(root, 'scripts/test/suites.mjs'))
 const groups: readonly Group[] = allGroups().filter(({ part }: Group) => part !== undefined)
 
 t.test('the parts contain every test file, and none is empty', async (t) => {
-  t.strictSame(new Set(groups.flatMap(({ files = [] }) => files.map(sourceOf))), new Set(testsIn('test')))
+  t.strictSame(new Set(groups.flatMap(({ files = [] }) => files)), new Set(testsIn('test')))
   t.strictSame(new Set(groups.map(({ part }) => part)), new Set(parts))
 })
 
@@ -33,7 +34,7 @@ t.test(
   async (t) => {
     const environmentsIn = (tiers: readonly string[]) =>
       (groupsInTiers(tiers) as readonly Group[])
-        .filter(({ files = [] }) => files.map(sourceOf).includes('test/modules/lockfsm/apply.test.ts'))
+        .filter(({ files = [] }) => files.includes('test/modules/lockfsm/apply.test.ts'))
         .map(({ env }) => env)
     t.strictSame(environmentsIn(['quick', 'long', 'release']), [{}])
     t.strictSame(environmentsIn(['quick', 'long']), [{ TEST_RUNS: 'reduced' }])
@@ -43,4 +44,20 @@ t.test(
 t.test('the workflow runs every part', async (t) => {
   const [, listed = ''] = /^ +part: \[(.*)\]$/m.exec(read('.github/workflows/ci.yml')) ?? []
   t.strictSame(listed.split(', '), parts)
+})
+
+t.test('a suite has the name of its directory or program, and no part has the name of another thing', async (t) => {
+  const nameOf = ({ directory = '', program = '' }) => basename(directory || dirname(program))
+  const located = suites.filter(({ directory }: { directory?: string }) => directory !== '')
+  t.strictSame(
+    located.map(({ name }: { name: string }) => name),
+    located.map(nameOf),
+  )
+  const directories = globSync(['test/*/', 'test/*/*/']).map((path) => basename(path))
+  const names = new Set([...directories, ...suites.map(({ name }: { name: string }) => name)])
+  t.strictSame(
+    parts.filter((part: string) => names.has(part)),
+    ['mutants'],
+    'that part is only its suite',
+  )
 })

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { root } from '../../support/checkout.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 
-/** The tools that the `debian` and `deploy` suites install. */
+/** The tools that the `debian` and `install` suites install. */
 export const installed = {
   compose: join(root, 'node_modules/.cache/holdfast-deploy'),
   containerd: join(root, 'node_modules/.cache/holdfast-containerd'),

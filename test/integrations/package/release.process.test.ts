@@ -1,4 +1,4 @@
-// Checks the release command, which packed this suite's tarballs. The `python` and `deploy` suites check its other files.
+// Checks the release command, which packed this suite's tarballs. The `python` and `install` suites check its other files.
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'

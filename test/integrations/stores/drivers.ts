@@ -1,4 +1,4 @@
-// Locates the drivers and servers that the `guards` suite installs into the cache. The manifests are in `drivers`.
+// Locates the drivers and servers that the `stores` suite installs into the cache. The manifests are in `drivers`.
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { root } from '../../support/checkout.ts'

@@ -1,4 +1,4 @@
-// Locates the PostgreSQL, PgBouncer and Redis executables of Debian's packages. The `guards` suite ensures that they
+// Locates the PostgreSQL, PgBouncer and Redis executables of Debian's packages. The `stores` suite ensures that they
 // are installed.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
