@@ -137,6 +137,18 @@ t.test('a layer imports only the layers before it', async (t) => {
   t.same(violations, [])
 })
 
+t.test('a group of tests imports only the groups before it', async (t) => {
+  const groups = ['support', 'modules', 'clients', 'search', 'integrations', 'system', 'manual', 'repo']
+  const rankOf = (file: string) => groups.findIndex((group) => isIn(file, `test/${group}`))
+  const violations = sourcesIn('test').flatMap((file) => {
+    if (rankOf(file) === -1) return [`${file} is in no group`]
+    return importsOf(file)
+      .filter(({ target }) => rankOf(target) > rankOf(file))
+      .map(({ target }) => `${file} imports ${target}`)
+  })
+  t.same(violations, [])
+})
+
 t.test('there are no import cycles', async (t) => {
   const visited = new Set<string>()
   const cyclesFrom = (file: string, path: string[]): string[] => {
