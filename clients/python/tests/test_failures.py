@@ -155,6 +155,20 @@ def test_a_failure_is_shown_while_a_manual_lock_delays_it(client, operator, cloc
     assert not operator.is_free(name)
 
 
+@pytest.mark.parametrize("scope", ["client", "session"])
+def test_a_failure_does_not_shorten_the_renewals_of_a_manual_lock(client, operator, clock, name, caplog, scope):
+    lock = (client if scope == "client" else client.open_session()).acquire(name)
+    leaving = leave(KeyError(), client)
+    pass_grace_period(clock, lock)
+    assert isinstance(leaving.exception(TIMEOUT), KeyError)
+    assert f"the failure is raised with lock {name!r} still held" in caplog.text
+    clock.advance(250)
+    until(lambda: lock._request.lease.deadline > holdfast.now() + 550)
+    lock.release()
+    assert client.wait_closed(TIMEOUT)
+    assert operator.is_free(name)
+
+
 @pytest.mark.parametrize(("drain", "limit"), [(None, 15), (100, 100), (5, 5)])
 @pytest.mark.parametrize("scope", ["client", "schedule"])
 def test_a_run_gets_its_drain_time_or_15_seconds(client, operator, clock, name, caplog, scope, drain, limit):

@@ -6,7 +6,7 @@
     4. The work ends, however long that takes. Its locks are renewed meanwhile, and then released.
     5. The holders of manual locks get a limited time to release them. The remaining locks are left to expire.
 
-After a failure of the program, steps 2 and 4 delay the caller only for a grace period each.
+After a failure of the program, step 2 delays the caller only for a grace period, and so do steps 4 and 5.
 
 The steps are generators of waits, so that each interface can wait in its own way. They run in the calling thread,
 because an exit hook may be unable to start another. A call that cannot wait for the end leaves them to a background
@@ -267,6 +267,8 @@ class Closing(_BaseClosing):
         failure = error if is_failure(error, is_closing=process.state is not ClientState.OPEN) else None
         super().__init__(process, caller=caller, limit=limit, timeout=timeout, error=failure)
         self._process = process
+        # A failure does not shorten this time, because the process and the holder may outlive the failure.
+        self._manual_timeout = timeout
 
     def close_in_background(self) -> Iterator[Wait]:
         """All steps, for a caller that `may_block_work`."""
@@ -288,13 +290,22 @@ class Closing(_BaseClosing):
         yield from self._wait_while(_is_handing_over, now() + min(self._limit, self._timeout))
 
     def hand_over(self) -> Iterator[Wait]:
-        """Steps 3 to 5. After a failure, it returns early if work outlasts its grace period."""
+        """Steps 3 to 5. After a failure, it returns early if a holder outlasts its grace period."""
         self._stop_work()
         if self._has_failed:
             yield from self._wait_within_grace_period(self._is_other_work)
             if self._has_overdue_work():
                 yield from self._wait_within_grace_period(lambda each: _is_handing_over(each) and not each.is_overdue())
                 self._report_overdue_work()
+                return
+        if self._has_failed and self._manual_timeout > GRACE_PERIOD:
+            yield from self._wait_within_grace_period(_is_manual_lock)
+            if locks := list(filter(_is_manual_lock, self._process.activities())):
+                logger.warning(
+                    "the failure is raised with %s still held. The client keeps renewing, and waits %g s for a release",
+                    _describe(lock.name for lock in locks),
+                    self._manual_timeout,
+                )
                 return
         yield from self._release_after_work()
 
@@ -324,7 +335,7 @@ class Closing(_BaseClosing):
     def _release_after_work(self) -> Iterator[Wait]:
         """Steps 4 and 5."""
         until = now() + self._limit
-        manual_until = now() + self._timeout if self._limit == math.inf else until
+        manual_until = now() + self._manual_timeout if self._limit == math.inf else until
         yield from self._wait_while(self._is_other_work, until)
         self._abandon_other_work()
         if self._own:
