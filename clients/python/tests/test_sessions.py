@@ -368,6 +368,17 @@ def test_work_that_outlasts_the_timeout_of_close_leaves_the_session_to_expire(se
     assert len(operator.holders(name)) == 1
 
 
+@pytest.mark.parametrize("has_expired", [False, True])
+def test_a_closing_client_reports_a_lock_that_a_session_has_left_to_expire(
+    client, session, clock, name, gate, has_expired
+):
+    start_work(session, name, gate)
+    assert session.close(0) == [name]
+    if has_expired:
+        clock.advance(700)
+    assert client.close(0) == ([] if has_expired else [name])
+
+
 def test_closing_does_not_hand_over_a_revoked_lock_under_its_work(session, operator, clock, name, gate):
     lock, _ = start_work(session, name, gate)
     operator.send("revoke", name, token=lock.token)

@@ -35,7 +35,7 @@ class Process(Waitable):
         )
         self._latest_schedulers: weakref.WeakValueDictionary[str, Scheduler] = weakref.WeakValueDictionary()
         self._cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
-        # The requests that were open at any step of closing.
+        # The requests that were open, or left to expire, at any step of closing.
         self._closed_requests: set[Request] = set()
 
     def activities(self) -> list[Activity]:
@@ -88,9 +88,8 @@ class Process(Waitable):
         """Enters the state, unless another call of `close` is already beyond it."""
         with self._mutex:
             self.state = max(self.state, state)
-        self._closed_requests |= {
-            each for each in self.activities() if isinstance(each, Request) and not each.is_cleaned_up()
-        }
+        requests = [each for each in self.activities() if isinstance(each, Request)]
+        self._closed_requests |= {each for each in requests if each.is_left_to_expire() or not each.is_cleaned_up()}
         self._notify()
 
     def stop(self) -> None:

@@ -153,6 +153,10 @@ class Request(Activity):
         """Whether the lock is in use, on its way back, or left to expire."""
         return self.is_taken and not self.is_released and (self.is_abandoned or self._is_valid())
 
+    def is_left_to_expire(self) -> bool:
+        """Whether a close has given up on the lock, and its lease has not run out yet."""
+        return self.is_abandoned and now() < self.lease.deadline
+
     def tokens(self) -> dict[str, int]:
         """Returns the token of each granted lock."""
         return tokens_in(self.grant) if self.grant else {}
