@@ -249,7 +249,7 @@ export function goModules(directory, { tools = [] } = {}) {
   async function install() {
     await go.install()
     await run('go', '-C', directory, 'mod', 'download')
-    // Go's build cache has the tool only for these settings, which are those of test/support/languages/go.ts without the race detector.
+    // Go's build cache has the tool only for these settings, which are those of test/support/toolchains/go.ts without the race detector.
     const settings = ['GOFLAGS=-trimpath -buildvcs=false', 'CGO_ENABLED=1', 'CC=gcc']
     for (const tool of tools) await run('env', ...settings, 'go', '-C', directory, 'tool', '-n', tool)
   }

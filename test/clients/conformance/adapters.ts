@@ -1,6 +1,6 @@
 // The commands of the adapters for our own clients.
 import { join } from 'node:path'
-import { interpreter, pythonEnvironment } from '../../support/languages/python.ts'
+import { interpreter, pythonEnvironment } from '../../support/toolchains/python.ts'
 import { fromRoot, root } from '../../support/checkout.ts'
 
 /** The directories from which Python imports each client. */

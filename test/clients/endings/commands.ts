@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { build } from '../../support/languages/go.ts'
-import { compile, quickStart } from '../../support/languages/java.ts'
-import { interpreter } from '../../support/languages/python.ts'
+import { build } from '../../support/toolchains/go.ts'
+import { compile, quickStart } from '../../support/toolchains/java.ts'
+import { interpreter } from '../../support/toolchains/python.ts'
 import { root } from '../../support/checkout.ts'
 import type { Client } from './table.ts'
 

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
-import { operatorAt } from '../../support/languages/python.ts'
+import { operatorAt } from '../../support/toolchains/python.ts'
 import { call, lockUrl } from '../../support/processes/http-client.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import type { Command } from './commands.ts'

@@ -5,7 +5,7 @@ import { runMatrix, startTestbed } from '../conformance/driver.ts'
 import type { Plan } from '../conformance/driver.ts'
 import { startSecureNode } from '../python/secure-node.ts'
 import { root } from '../../support/checkout.ts'
-import { buildAdapter, editedFiles, run } from '../../support/languages/go.ts'
+import { buildAdapter, editedFiles, run } from '../../support/toolchains/go.ts'
 import { mutants } from './mutants.ts'
 
 // With empty caches, Go first compiles the standard library.

@@ -3,7 +3,7 @@ import t from 'tap'
 import { runMatrix, startTestbed } from '../conformance/driver.ts'
 import { expectDefect } from '../conformance/mutant-test.ts'
 import { recipes } from '../conformance/protocol.ts'
-import { buildAdapter } from '../../support/languages/go.ts'
+import { buildAdapter } from '../../support/toolchains/go.ts'
 import { mutants } from './mutants.ts'
 
 t.setTimeout(1_800_000)

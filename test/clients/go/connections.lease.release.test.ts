@@ -5,7 +5,7 @@ import { runConnectionCases } from '../conformance/connections/driver.ts'
 import { runBehindNginx } from '../conformance/connections/nginx.ts'
 import { startTestbed } from '../conformance/driver.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
-import { buildAdapter, run, withoutRaceDetector } from '../../support/languages/go.ts'
+import { buildAdapter, run, withoutRaceDetector } from '../../support/toolchains/go.ts'
 
 t.setTimeout(1_800_000)
 const timeout = 600_000

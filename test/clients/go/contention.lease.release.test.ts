@@ -4,14 +4,14 @@ import type { Test } from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { interpreter, pythonEnvironment } from '../../support/languages/python.ts'
+import { interpreter, pythonEnvironment } from '../../support/toolchains/python.ts'
 import { built, root } from '../../support/checkout.ts'
 import { holdfast, RunningProcess } from '../../support/processes/command-line.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { call } from '../../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../../support/processes/process-cluster.ts'
-import { buildProject } from '../../support/languages/go.ts'
+import { buildProject } from '../../support/toolchains/go.ts'
 
 t.setTimeout(900_000)
 

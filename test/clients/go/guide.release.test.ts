@@ -6,7 +6,7 @@ import { testExample } from '../../support/docs/run-example.ts'
 import { root } from '../../support/checkout.ts'
 import { printedCode } from '../../support/docs/printed.ts'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
-import { build, buildProject, guide, moduleDirectory, run } from '../../support/languages/go.ts'
+import { build, buildProject, guide, moduleDirectory, run } from '../../support/toolchains/go.ts'
 
 t.setTimeout(900_000)
 const options = { timeout: 900_000 }

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { root } from '../../support/checkout.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
-import { moduleDirectory, run, withoutRaceDetector } from '../../support/languages/go.ts'
+import { moduleDirectory, run, withoutRaceDetector } from '../../support/toolchains/go.ts'
 
 const timeout = 900_000
 t.setTimeout(timeout)

@@ -1,6 +1,6 @@
 // Uses the options of the Java client's builder that the conformance adapter does not, because it reads variables.
 import t from 'tap'
-import { compile, quickStart, readProgram, run } from '../../support/languages/java.ts'
+import { compile, quickStart, readProgram, run } from '../../support/toolchains/java.ts'
 import { startTlsCluster } from './tls-cluster.ts'
 
 const timeout = 600_000

@@ -1,7 +1,7 @@
 // Checks that the Java client keeps many locks for a long time, in a small heap and beside a saturated common pool.
 import t from 'tap'
 import { setTimeout } from 'node:timers/promises'
-import { compile, readProgram, startProgram } from '../../support/languages/java.ts'
+import { compile, readProgram, startProgram } from '../../support/toolchains/java.ts'
 import { startTlsCluster } from './tls-cluster.ts'
 
 t.setTimeout(1_200_000)

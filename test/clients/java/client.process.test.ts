@@ -5,7 +5,7 @@ import { runMatrix, startTestbed } from '../conformance/driver.ts'
 import type { Plan } from '../conformance/driver.ts'
 import { root } from '../../support/checkout.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
-import { adapter, copyClient, run } from '../../support/languages/java.ts'
+import { adapter, copyClient, run } from '../../support/toolchains/java.ts'
 
 // With an empty cache, Maven first downloads its plugins.
 t.setTimeout(900_000)

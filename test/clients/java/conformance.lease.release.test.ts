@@ -2,7 +2,7 @@
 import t from 'tap'
 import { runMatrix, startTestbed } from '../conformance/driver.ts'
 import { recipes } from '../conformance/protocol.ts'
-import { adapter } from '../../support/languages/java.ts'
+import { adapter } from '../../support/toolchains/java.ts'
 
 t.setTimeout(1_800_000)
 const options = { timeout: 900_000 }

@@ -6,7 +6,7 @@ import { runConnectionCases } from '../conformance/connections/driver.ts'
 import { runBehindNginx } from '../conformance/connections/nginx.ts'
 import { startTestbed } from '../conformance/driver.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
-import { adapter } from '../../support/languages/java.ts'
+import { adapter } from '../../support/toolchains/java.ts'
 
 t.setTimeout(1_800_000)
 const timeout = 600_000

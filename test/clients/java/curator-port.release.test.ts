@@ -3,7 +3,7 @@ import t from 'tap'
 import { root } from '../../support/checkout.ts'
 import { printedCode } from '../../support/docs/printed.ts'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
-import { compile, quickStart, readProgram, run } from '../../support/languages/java.ts'
+import { compile, quickStart, readProgram, run } from '../../support/toolchains/java.ts'
 
 const timeout = 600_000
 t.setTimeout(timeout)

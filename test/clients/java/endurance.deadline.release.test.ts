@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises'
 import { root } from '../../support/checkout.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import { startDistantLink } from './distant-link.ts'
-import { compile, quickStart, readProgram, run, startProgram } from '../../support/languages/java.ts'
+import { compile, quickStart, readProgram, run, startProgram } from '../../support/toolchains/java.ts'
 import { startTlsCluster } from './tls-cluster.ts'
 
 t.setTimeout(1_200_000)

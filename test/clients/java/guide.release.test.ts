@@ -12,7 +12,7 @@ import { printedCode } from '../../support/docs/printed.ts'
 import { call } from '../../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
-import { copyClient, quickStart, readProgram, run, startProgram, version } from '../../support/languages/java.ts'
+import { copyClient, quickStart, readProgram, run, startProgram, version } from '../../support/toolchains/java.ts'
 
 t.setTimeout(1_800_000)
 const options = { timeout: 900_000 }

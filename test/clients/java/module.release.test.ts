@@ -3,7 +3,7 @@ import t from 'tap'
 import { writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
-import { jar, quickStart, readProgram, run } from '../../support/languages/java.ts'
+import { jar, quickStart, readProgram, run } from '../../support/toolchains/java.ts'
 import { startTlsCluster } from './tls-cluster.ts'
 
 const timeout = 600_000

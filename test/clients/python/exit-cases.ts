@@ -1,8 +1,8 @@
 // What happens to the locks of a Python program that exits without closing its client, or is interrupted.
 import { once } from 'node:events'
 import type { Test } from 'tap'
-import { free, operatorAt, startPython } from '../../support/languages/python.ts'
-import type { ProgramOptions } from '../../support/languages/python.ts'
+import { free, operatorAt, startPython } from '../../support/toolchains/python.ts'
+import type { ProgramOptions } from '../../support/toolchains/python.ts'
 
 export interface ExitSubject extends Omit<ProgramOptions, 'env'> {
   /** One word, which is the prefix of its locks. */

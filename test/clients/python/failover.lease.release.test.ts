@@ -3,7 +3,7 @@
 import t from 'tap'
 import { holdfast } from '../../support/processes/command-line.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
-import { free, inOrder, operatorAt, startPython } from '../../support/languages/python.ts'
+import { free, inOrder, operatorAt, startPython } from '../../support/toolchains/python.ts'
 
 t.setTimeout(300_000)
 t.jobs = 3

@@ -4,7 +4,7 @@ import { startReplacedCluster } from '../../support/client/replaced-cluster.ts'
 import { acquire, get } from '../../support/http/calling.ts'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
 import { startLossyProxy } from '../../support/proxies/lossy-proxy.ts'
-import { free, inOrder, operatorAt, startPython } from '../../support/languages/python.ts'
+import { free, inOrder, operatorAt, startPython } from '../../support/toolchains/python.ts'
 
 t.setTimeout(300_000)
 t.jobs = 2

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
-import { free, operatorAt, startPython } from '../../support/languages/python.ts'
+import { free, operatorAt, startPython } from '../../support/toolchains/python.ts'
 
 t.setTimeout(300_000)
 t.jobs = 3

@@ -15,7 +15,7 @@ import { environmentFor, exitOf } from '../../support/processes/command-line.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
-import { interpreter } from '../../support/languages/python.ts'
+import { interpreter } from '../../support/toolchains/python.ts'
 
 const options = { timeout: 300_000 }
 t.setTimeout(600_000)

@@ -10,7 +10,7 @@ import { call } from '../../support/processes/http-client.ts'
 import { freePort, ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../../support/processes/process-cluster.ts'
 import { authority, certificate, writeCredentials } from '../../support/tls/test-certificates.ts'
-import { startPython } from '../../support/languages/python.ts'
+import { startPython } from '../../support/toolchains/python.ts'
 import { releaseOnAbort } from '../../support/client/release-on-abort.ts'
 
 t.setTimeout(600_000)

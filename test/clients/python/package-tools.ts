@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import type { Test } from 'tap'
 import { root } from '../../support/checkout.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
-import { interpreter, packageDirectory } from '../../support/languages/python.ts'
+import { interpreter, packageDirectory } from '../../support/toolchains/python.ts'
 
 export const read = (file: string) => readFileSync(join(root, file), 'utf8')
 const { version } = JSON.parse(read('package.json'))

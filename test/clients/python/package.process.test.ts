@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs'
 import { extname, join } from 'node:path'
 import { root } from '../../support/checkout.ts'
 import { packageTools, wheel } from './package-tools.ts'
-import { packageDirectory } from '../../support/languages/python.ts'
+import { packageDirectory } from '../../support/toolchains/python.ts'
 
 t.setTimeout(300_000)
 

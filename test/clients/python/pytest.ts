@@ -8,7 +8,7 @@ import type { Test } from 'tap'
 import { build } from '../../support/checkout.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
-import { interpreter, packageDirectory, pythonEnvironment } from '../../support/languages/python.ts'
+import { interpreter, packageDirectory, pythonEnvironment } from '../../support/toolchains/python.ts'
 
 type Tier = 'long' | 'release'
 

@@ -7,7 +7,7 @@ import { LockClient } from '../../../src/client/index.ts'
 import { guardedTransaction, postgresGuardSql } from '../../../src/guard/index.ts'
 import { startPostgres, untilOneWaits } from '../../support/stores/postgres-server.ts'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
-import { operatorAt, packageDirectory, startPython } from '../../support/languages/python.ts'
+import { operatorAt, packageDirectory, startPython } from '../../support/toolchains/python.ts'
 
 t.setTimeout(300_000)
 

@@ -2,7 +2,7 @@
 // mysql-page.release.test.ts and stalled-holders/mysql-recipes.release.test.ts have the other tests of the recipes.
 import { join } from 'node:path'
 import t from 'tap'
-import { quickStart, run } from '../../support/languages/java.ts'
+import { quickStart, run } from '../../support/toolchains/java.ts'
 import { root } from '../../support/checkout.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import { javaDriversClassPath, pythonWithDrivers } from './drivers.ts'

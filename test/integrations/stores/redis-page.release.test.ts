@@ -2,7 +2,7 @@
 import t from 'tap'
 import { hashTag } from '../../../src/guard/index.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
-import { run } from '../../support/languages/java.ts'
+import { run } from '../../support/toolchains/java.ts'
 import { root } from '../../support/checkout.ts'
 import { replaceIn } from './copied-code.ts'
 import { pythonWithDrivers } from './drivers.ts'

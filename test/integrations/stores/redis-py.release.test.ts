@@ -1,7 +1,7 @@
 // Tests the redis-py recipe of the Redis page together with the Node.js guard.
 import t from 'tap'
 import { guardedCommands, hashTag } from '../../../src/guard/index.ts'
-import { run } from '../../support/languages/java.ts'
+import { run } from '../../support/toolchains/java.ts'
 import { root } from '../../support/checkout.ts'
 import { recipeCode } from './copied-code.ts'
 import { pythonWithDrivers } from './drivers.ts'

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { join } from 'node:path'
 import { TestCluster } from '../../../src/testing/index.ts'
-import { compile, quickStart, readProgram, run } from '../../support/languages/java.ts'
+import { compile, quickStart, readProgram, run } from '../../support/toolchains/java.ts'
 import { root } from '../../support/checkout.ts'
 import { startPostgres } from '../../support/stores/postgres-server.ts'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { join } from 'node:path'
-import { build } from '../../support/languages/go.ts'
+import { build } from '../../support/toolchains/go.ts'
 import { root } from '../../support/checkout.ts'
 import { freePort, until } from '../../support/processes/process-cluster.ts'
 import { Bank } from './bank.ts'

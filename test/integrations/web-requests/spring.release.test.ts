@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { join } from 'node:path'
-import { compile, quickStart } from '../../support/languages/java.ts'
+import { compile, quickStart } from '../../support/toolchains/java.ts'
 import { root } from '../../support/checkout.ts'
 import { freePort } from '../../support/processes/process-cluster.ts'
 import { Bank } from './bank.ts'

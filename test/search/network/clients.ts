@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { pythonAdapter } from '../../clients/conformance/adapters.ts'
-import { run, withoutRaceDetector } from '../../support/languages/go.ts'
+import { run, withoutRaceDetector } from '../../support/toolchains/go.ts'
 import { fromRoot } from '../../support/checkout.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import type { ClientName } from './plan.ts'

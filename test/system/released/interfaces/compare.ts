@@ -3,8 +3,8 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { run as runGo } from '../../../support/languages/go.ts'
-import { quickStart, run } from '../../../support/languages/java.ts'
+import { run as runGo } from '../../../support/toolchains/go.ts'
+import { quickStart, run } from '../../../support/toolchains/java.ts'
 import { root } from '../../../support/checkout.ts'
 import { temporaryDirectory } from '../../../support/temporary-directory.ts'
 

@@ -2,7 +2,7 @@
 // the same comparison with its predecessor.
 import t from 'tap'
 import type { Test } from 'tap'
-import { jar } from '../../../support/languages/java.ts'
+import { jar } from '../../../support/toolchains/java.ts'
 import { temporaryDirectory } from '../../../support/temporary-directory.ts'
 import { current, latestRelease, sourcesOf } from '../../../support/releases/builds.ts'
 import { buildJar, goBreaks, javaBreaks, pythonBreaks } from './compare.ts'
