@@ -43,7 +43,8 @@ final class TakenLocks {
   /** Whether a lock may be gone although no renewal has listed it. */
   private volatile boolean isInDoubt;
 
-  private boolean isReading;
+  /** The reads in progress. A read of the whole session can begin before its predecessor ends. */
+  private int reads;
 
   TakenLocks(SessionKeeper session, Map<Long, LockKeeper> locks) {
     this.session = session;
@@ -79,7 +80,7 @@ final class TakenLocks {
     if (renewal.body().number("requests") < heldThroughout) {
       isInDoubt = true;
     }
-    if (isInDoubt && !isReading) {
+    if (isInDoubt && reads == 0) {
       loseMissingLocks();
     }
   }
@@ -149,8 +150,8 @@ final class TakenLocks {
             .mayBeTooLarge()
             .expecting(body -> body.has(field));
     Call call = engine.transport.send(request, engine.timeoutMs);
-    isReading = true;
-    call.whenDone(() -> isReading = false);
+    reads++;
+    call.whenDone(() -> reads--);
     return call;
   }
 

@@ -8,6 +8,7 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 /** Responds to each path as the test says, and to all others with {@code not_found}. */
@@ -15,6 +16,7 @@ final class FakeNode implements AutoCloseable {
   private record Reply(int status, String body) {}
 
   private final Map<String, Reply> replies = new ConcurrentHashMap<>();
+  private final Set<String> requestedPaths = ConcurrentHashMap.newKeySet();
   private final HttpServer server;
 
   FakeNode() throws IOException {
@@ -35,6 +37,10 @@ final class FakeNode implements AutoCloseable {
     replies.put(path, problem(status, code));
   }
 
+  boolean hasReceived(String path) {
+    return requestedPaths.contains(path);
+  }
+
   @Override
   public void close() {
     server.stop(0);
@@ -47,8 +53,9 @@ final class FakeNode implements AutoCloseable {
 
   private void handle(HttpExchange exchange) throws IOException {
     try (exchange) {
-      Reply reply =
-          replies.getOrDefault(exchange.getRequestURI().getPath(), problem(404, "not_found"));
+      String path = exchange.getRequestURI().getPath();
+      requestedPaths.add(path);
+      Reply reply = replies.getOrDefault(path, problem(404, "not_found"));
       byte[] body = reply.body().getBytes(UTF_8);
       exchange.sendResponseHeaders(reply.status(), body.length);
       exchange.getResponseBody().write(body);

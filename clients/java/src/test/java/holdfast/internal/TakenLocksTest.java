@@ -79,6 +79,19 @@ class TakenLocksTest {
   }
 
   @Test
+  void renewalStartsNoReadWhileTheWholeSessionIsBeingRead() throws Exception {
+    node.reject(SESSION, 503, "no_leader");
+    renew();
+    TestNode.until(() -> node.hasReceived(SESSION));
+    // A second read would end both locks.
+    node.respond(SESSION + "/tokens", "{session: 's-1', tokens: []}");
+    renew();
+    node.respond(SESSION, "{holds: [{token: 1}]}");
+    taken.awaitStop();
+    assertTrue(kept.isActive());
+  }
+
+  @Test
   void failedReadIsRetriedAndCostsNoLock() throws Exception {
     node.reject(SESSION + "/tokens", 403, "forbidden");
     try (var log = new LogCapture()) {
