@@ -57,11 +57,12 @@ func New(config Config) (*Client, error) {
 
 func newClient(config Config, now clock, network network) (*Client, error) {
 	config = config.withDefaults()
-	origins, endpointsErr := parseEndpoints(config)
+	headers, headersErr := loadHeaders(config)
+	secret := describeSecret(config, headers)
+	origins, endpointsErr := parseEndpoints(config, secret)
 	running := newPhase()
 	key, keyErr := loadKey(running, config)
 	tlsConfig, tlsErr := loadTLS(config, origins)
-	headers, headersErr := loadHeaders(config)
 	if err := cmp.Or(keyErr, headersErr, endpointsErr, tlsErr, inRange("Timeout", config.Timeout, time.Millisecond, day)); err != nil {
 		running.end()
 		return nil, fmt.Errorf("holdfast: %w", err)
@@ -80,7 +81,7 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 		waiting:  newPhase(),
 		closed:   make(chan struct{}),
 	}
-	router := newRouter(origins, config, config.hasKey() || headers.hasSecret, now, func(origin string) *endpoint {
+	router := newRouter(origins, config, secret != "", now, func(origin string) *endpoint {
 		return newEndpoint(origin, network, tlsConfig, c.lag, func() bool { return c.held.Load() > 0 })
 	})
 	c.transport = &transport{router: router, throttle: newThrottle(), withdrawals: newThrottle(), lag: c.lag, key: key, headers: headers.lines, now: now, log: c.log}

@@ -24,8 +24,8 @@ type Config struct {
 	// have a path prefix. The default is HOLDFAST_ENDPOINTS.
 	//
 	// An endpoint without a scheme uses https if another endpoint does, or if CAFile
-	// or TLS is set. Otherwise it uses http, and a client with a key accepts it only
-	// on loopback.
+	// or TLS is set. Otherwise it uses http, and a client with a key or Headers accepts
+	// it only on loopback.
 	Endpoints []string
 	// Key is an access key or a JWT. KeyFile names a file that contains one,
 	// and that may be replaced at any time. If both are empty, the defaults are
@@ -95,9 +95,20 @@ func (c Config) withDefaults() Config {
 
 func (c Config) hasKey() bool { return c.Key != "" || c.KeyFile != "" || c.KeyFunc != nil }
 
+// describeSecret names what the client would expose over plain HTTP, or returns "".
+func describeSecret(config Config, headers headerSource) string {
+	switch {
+	case config.hasKey():
+		return "the access key"
+	case headers.hasSecret:
+		return "the extra headers"
+	}
+	return ""
+}
+
 // parseEndpoints parses URLs that are separated by commas, semicolons or
 // whitespace, as the CLI does. Each result is an origin with its path prefix, if any.
-func parseEndpoints(config Config) ([]string, error) {
+func parseEndpoints(config Config, secret string) ([]string, error) {
 	list, needsTLS := strings.Join(config.Endpoints, ","), config.TLS != nil
 	if strings.Contains(list, "@") {
 		return nil, errors.New("an endpoint cannot have a user name or password: set Key or HOLDFAST_KEY")
@@ -116,9 +127,9 @@ func parseEndpoints(config Config) ([]string, error) {
 		if needsTLS && isCleartext(origin) {
 			return nil, fmt.Errorf("the endpoint %s would not use the TLS configuration: write https://", origin)
 		}
-		if config.hasKey() && isCleartext(origin) && !strings.Contains(entry, "://") && !isLoopback(origin) {
-			return nil, fmt.Errorf("the endpoint %[1]q has no scheme, and the access key would be sent in clear text: "+
-				"write https://%[1]s, or http://%[1]s on a trusted network", entry)
+		if secret != "" && isCleartext(origin) && !strings.Contains(entry, "://") && !isLoopback(origin) {
+			return nil, fmt.Errorf("the endpoint %[1]q has no scheme, and %[2]s would be sent in clear text: "+
+				"write https://%[1]s, or http://%[1]s on a trusted network", entry, secret)
 		}
 		if !slices.Contains(origins, origin) {
 			origins = append(origins, origin)

@@ -137,6 +137,33 @@ func TestAnEndpointWithoutASchemeNeverGetsAKeyInClearText(t *testing.T) {
 	}
 }
 
+func TestAnEndpointWithoutASchemeNeverGetsExtraHeadersInClearText(t *testing.T) {
+	const line = "X-Api-Key: secret"
+	for name, test := range map[string]struct {
+		headers     Headers
+		lines, file string
+	}{
+		"option":   {headers: Headers{"X-Api-Key": "secret"}},
+		"variable": {lines: line},
+		"file":     {file: writeFile(t, filepath.Join(t.TempDir(), "headers"), line)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv("HOLDFAST_HEADERS", test.lines)
+			t.Setenv("HOLDFAST_HEADERS_FILE", test.file)
+			_, err := New(Config{Endpoints: []string{"host:1"}, Headers: test.headers})
+			wantText(t, fmt.Sprint(err), `the endpoint "host:1" has no scheme, and the extra headers would be sent in clear text`)
+			for _, config := range []Config{
+				{Endpoints: []string{"http://host:1", "localhost:1"}, Headers: test.headers},
+				{Endpoints: []string{"host:1"}, Headers: Headers{}},
+			} {
+				c, err := New(config)
+				wantErr(t, err, nil)
+				wantErr(t, c.Close(), nil)
+			}
+		})
+	}
+}
+
 func TestTheSchemeOfAnEndpointWithoutOne(t *testing.T) {
 	caFile := writeFile(t, filepath.Join(t.TempDir(), "ca.pem"), encodeCertificate(newCA(t)))
 	for _, test := range []struct {
