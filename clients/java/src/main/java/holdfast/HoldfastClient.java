@@ -167,7 +167,7 @@ public interface HoldfastClient extends AutoCloseable {
      *
      * <p>An endpoint without a scheme means {@code https} if another one does, or if the client has
      * a CA file or an {@link SSLContext}. Otherwise it means {@code http}, which a client with a
-     * key accepts only on loopback.
+     * key or extra headers accepts only on loopback.
      */
     Builder endpoints(Collection<String> urls);
 

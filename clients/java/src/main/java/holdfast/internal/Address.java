@@ -18,30 +18,24 @@ record Address(boolean isSecure, String host, int port, String prefix) {
               + "(?<prefix>(?:/(?!\\.\\.?(?:/|$))[\\w.~%:+-]+)*)/?",
           Pattern.CASE_INSENSITIVE);
 
-  private static final Pattern LOCALHOST = Pattern.compile("(.+\\.)?localhost\\.?");
+  private static final Pattern LOCALHOST = Pattern.compile("(.+\\.)?localhost");
 
-  /** What a client's other settings mean for an endpoint without a scheme. */
-  enum DefaultScheme {
-    /** The client has a CA. */
-    HTTPS,
-    /** The client has no CA, and a key that it must not send in clear text by omission. */
-    HTTP_ON_LOOPBACK,
-    HTTP
-  }
-
-  /** Parses URLs that are separated by commas, semicolons or white space. */
-  static List<Address> parseAll(String list, DefaultScheme ofSettings) {
+  /**
+   * Parses URLs that are separated by commas, semicolons or white space.
+   *
+   * @param secret names what the client would expose over plain HTTP, or is empty
+   */
+  static List<Address> parseAll(String list, boolean hasCa, String secret) {
     if (list.contains("@")) {
       throw new IllegalArgumentException(
           "an endpoint cannot have a user name or password: set key or HOLDFAST_KEY");
     }
     // If any entry uses TLS, those without a scheme must not send the key in clear text.
-    DefaultScheme scheme =
-        list.toLowerCase(Locale.ROOT).contains("https://") ? DefaultScheme.HTTPS : ofSettings;
+    String scheme = hasCa || list.toLowerCase(Locale.ROOT).contains("https://") ? "https" : "http";
     List<Address> addresses =
         Stream.of(list.split("[,;\\s]+"))
             .filter(url -> !url.isEmpty())
-            .map(url -> parseConfigured(url, scheme))
+            .map(url -> parseConfigured(url, scheme, secret))
             .distinct()
             .toList();
     if (addresses.isEmpty()) {
@@ -78,8 +72,8 @@ record Address(boolean isSecure, String host, int port, String prefix) {
     return (isSecure ? "https://" : "http://") + authority() + prefix;
   }
 
-  private static Address parseConfigured(String url, DefaultScheme scheme) {
-    Optional<Address> address = parse(url, scheme == DefaultScheme.HTTPS ? "https" : "http");
+  private static Address parseConfigured(String url, String defaultScheme, String secret) {
+    Optional<Address> address = parse(url, defaultScheme);
     if (address.isEmpty()) {
       String withoutSecrets = url.replaceFirst("(?<=[?#]|hf_).*", "...");
       throw new IllegalArgumentException(
@@ -90,13 +84,12 @@ record Address(boolean isSecure, String host, int port, String prefix) {
       throw new IllegalArgumentException(
           "invalid endpoint " + url + ": remove /v1, which the client adds itself");
     }
-    if (scheme == DefaultScheme.HTTP_ON_LOOPBACK
-        && !url.contains("://")
-        && !address.get().isLoopback()) {
+    boolean isClearTextByOmission = !address.get().isSecure() && !url.contains("://");
+    if (isClearTextByOmission && !secret.isEmpty() && !address.get().isLoopback()) {
       throw new IllegalArgumentException(
-          ("the endpoint \"%1$s\" has no scheme, and the access key would be sent in clear text: "
+          ("the endpoint \"%1$s\" has no scheme, and %2$s would be sent in clear text: "
                   + "write https://%1$s, or http://%1$s on a trusted network")
-              .formatted(url));
+              .formatted(url, secret));
     }
     return address.get();
   }

@@ -41,13 +41,14 @@ final class Transport {
     key = settings.accessKey(threads, log);
     boolean hasKey = !key.equals(AccessKey.NONE);
     extraHeaders = settings.extraHeaders(hasKey, log);
-    boolean hasAuthorization = extraHeaders.current(0).containsKey("Authorization");
-    List<Address> addresses = settings.addresses(hasKey || hasAuthorization);
+    boolean hasHeaders = !extraHeaders.current(0).isEmpty();
+    String secret = hasKey ? "the access key" : hasHeaders ? "the extra headers" : "";
+    List<Address> addresses = settings.addresses(secret);
     Tls tls = settings.tls(addresses, log);
     if (addresses.stream().anyMatch(Address::isSecure)) {
       tls.initialize();
     }
-    boolean hasSecrets = hasKey || !extraHeaders.current(0).isEmpty();
+    boolean hasSecrets = hasKey || hasHeaders;
     var policy = new Router.Policy(settings.followsMembers, settings.followsLeader, hasSecrets);
     router =
         new Router(

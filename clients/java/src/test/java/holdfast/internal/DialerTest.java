@@ -2,7 +2,6 @@ package holdfast.internal;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import holdfast.internal.Address.DefaultScheme;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
@@ -24,7 +23,7 @@ class DialerTest {
 
   @Test
   void hungHandshakesOfPatientCallsLeaveOneForAShortCall() {
-    Address address = Address.parseAll("http://a", DefaultScheme.HTTP).getFirst();
+    Address address = Address.parseAll("http://a", /* hasCa= */ false, /* secret= */ "").getFirst();
     var endpoint = new Endpoint(address, Tls.of(null, null), clock, threads, () -> false);
     var dialer = new Dialer(endpoint, clock, threads.loop(), handshakes::add);
     for (int count = 0; count < 10; count++) {

@@ -4,7 +4,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import holdfast.internal.Address.DefaultScheme;
 import java.util.Map;
 import java.util.Set;
 import org.junit.jupiter.api.AfterEach;
@@ -26,7 +25,7 @@ class RouterTest {
         new Router.Policy(/* followsMembers= */ true, /* followsLeader= */ true, hasSecrets);
 
     return new Router(
-        Address.parseAll(endpoints, DefaultScheme.HTTP),
+        Address.parseAll(endpoints, /* hasCa= */ false, /* secret= */ ""),
         policy,
         clock,
         address -> new Endpoint(address, Tls.of(null, null), clock, threads, () -> false));
@@ -43,7 +42,7 @@ class RouterTest {
             "Holdfast-Members",
             members);
     return router.learn(
-        Address.parseAll(source, DefaultScheme.HTTP).getFirst(),
+        Address.parseAll(source, /* hasCa= */ false, /* secret= */ "").getFirst(),
         new HttpReply(200, headers, "", new Json()));
   }
 

@@ -6,7 +6,6 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.HoldfastClient;
-import holdfast.internal.Address.DefaultScheme;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -63,7 +62,9 @@ class ValidationTest {
   void endpointWithoutASchemeUsesTlsIfAnotherDoes() {
     assertEquals(
         "[https://a/Locks, https://[::1]:7100]",
-        Address.parseAll(" HTTPS://A:443/Locks/;\n[::1]:7100,", DefaultScheme.HTTP).toString());
+        Address.parseAll(
+                " HTTPS://A:443/Locks/;\n[::1]:7100,", /* hasCa= */ false, /* secret= */ "")
+            .toString());
   }
 
   @Test
@@ -76,7 +77,7 @@ class ValidationTest {
       each.endpoints("a.invalid:7100", "localhost:7100", "http://b.invalid:7100");
       assertEquals(
           "[https://a.invalid:7100, https://localhost:7100, http://b.invalid:7100]",
-          each.addresses(/* hasKey= */ true).toString());
+          each.addresses("the access key").toString());
     }
   }
 
@@ -97,14 +98,29 @@ class ValidationTest {
             settings().key("hf_secret"),
             settings().keyFile(keyFile),
             settings().keySupplier(() -> "hf_secret"),
-            settings().header("authorization", "Bearer secret"),
             new Settings(Map.of("HOLDFAST_KEY", "hf_secret")))) {
       assertRejected(
           "write https://%1$s, or http://%1$s on a trusted network".formatted(endpoint),
           each.endpoints("http://b.invalid", endpoint)::build);
     }
-    settings().endpoints(endpoint).header("X-Tenant", "a").build().close();
+    settings().endpoints(endpoint).build().close();
     settings().key("hf_secret").endpoints("http://" + endpoint).build().close();
+  }
+
+  @Test
+  void extraHeadersAreNotSentInClearTextByOmission(@TempDir Path directory) throws IOException {
+    Path file = Files.writeString(directory.resolve("headers"), "X-Api-Key: secret");
+    for (Settings each :
+        List.of(
+            settings().header("X-Api-Key", "secret"),
+            settings().header("authorization", "Bearer secret"),
+            new Settings(Map.of("HOLDFAST_HEADERS", "X-Api-Key: secret")),
+            new Settings(Map.of("HOLDFAST_HEADERS_FILE", file.toString())))) {
+      assertRejected(
+          "has no scheme, and the extra headers would be sent in clear text",
+          each.endpoints("a.invalid:1")::build);
+      each.endpoints("http://a.invalid:1", "localhost:1").build().close();
+    }
   }
 
   @Test
