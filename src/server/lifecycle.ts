@@ -149,7 +149,7 @@ export class Lifecycle {
   }
 }
 
-/** Ends the process by the signal's default action. Node.js 20 aborts in an ordinary exit if its terminal is gone. */
+/** Ends the process by the signal's default action, as a closed terminal ends other programs. */
 function hangUp(): void {
   process.removeAllListeners('SIGHUP')
   process.kill(process.pid, 'SIGHUP')
