@@ -4,7 +4,7 @@ import { isUnchangedByOffsets } from '../../client/internal.ts'
 import { printable } from '../output/table.ts'
 import { Failure } from './failures.ts'
 
-const utcNames = /^:?(?:Etc\/)?(?:UTC|GMT)0?$/i
+const utcNames = /^:?(?:Etc\/)?(?:UTC|GMT)(?:[+-]?00?(?::00)?)?$/i
 /** Every zone differs from UTC by a multiple of this, so it stands for a zone that is unknown. */
 const offsetStepMinutes = 15
 const weeksPerYear = 53

@@ -13,7 +13,7 @@ t.test('the next runs have the weekday and the time of their zone, also across a
 
 t.test('CRON_TZ is an error, unless it means UTC', async (t) => {
   t.throws(() => checkZoneVariables('* * * * *', { CRON_TZ: 'a\nb' }), { message: /^CRON_TZ=a.+b is set.*--time-zone/ })
-  for (const zone of [undefined, '', 'UTC', ':Etc/UTC', 'UTC0'])
+  for (const zone of [undefined, '', 'UTC', ':Etc/UTC', 'UTC0', 'UTC+0', 'GMT-00:00'])
     t.doesNotThrow(() => checkZoneVariables('@daily', { TZ: zone, CRON_TZ: zone }))
 })
 
