@@ -137,6 +137,11 @@ export class ProcFs {
     return soft === undefined || hard === undefined ? null : { soft, hard }
   }
 
+  /** Returns the soft limit that `ulimit -v` sets, in bytes. */
+  addressSpaceLimitOf(pid: number): number {
+    return Number(/^Max address space +(\d+)/m.exec(this.#text(`${pid}/limits`))?.[1] ?? Infinity)
+  }
+
   /** Returns the open file descriptors of a process, or none if it belongs to another user. */
   descriptorsOf(pid: number): readonly Descriptor[] {
     const directory = `${this.#directory}/${pid}/fd`

@@ -14,6 +14,9 @@ import type { Exit, Spawned, Spawner, SpawnRequest } from './spawner.ts'
 /** The values of the word through which the two threads wait for each other. */
 const Step = { spawning: 0, spawned: 1, reaping: 2 } as const
 
+/** With the thread, the process reserves 2.3 GiB of address space instead of 1.4. V8 aborts it if that fails. */
+const addressSpaceMinBytes = 4 * 2 ** 30
+
 /** It is text, so that it also runs after the installed files have been replaced. */
 const program = `
   const { spawn } = require('node:child_process')
@@ -50,10 +53,19 @@ export interface PreparedSpawner extends Disposable {
   readonly spawn: Spawner
 }
 
-/** Without /proc, the thread would reveal nothing. */
+const withoutThread: PreparedSpawner = { spawn: spawnDirectly, [Symbol.dispose]: () => {} }
+
+/**
+ * The job must also run where a thread cannot: Node.js starts none once the working directory has been removed, as it is
+ * by a later deployment. Without /proc, the thread would reveal nothing.
+ */
 export async function startSpawnThread(): Promise<PreparedSpawner> {
   const processes = ProcFs.ofThisSystem()
-  if (processes === null) return { spawn: spawnDirectly, [Symbol.dispose]: () => {} }
+  if (processes === null || processes.addressSpaceLimitOf(process.pid) < addressSpaceMinBytes) return withoutThread
+  return await startThread(processes).catch(() => withoutThread)
+}
+
+async function startThread(processes: ProcFs): Promise<SpawnThread> {
   const { port1: port, port2: threadPort } = new MessageChannel()
   const step = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
   const worker = new Worker(program, {

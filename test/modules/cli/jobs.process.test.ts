@@ -1,9 +1,18 @@
 // Tests `holdfast run --once` with competing processes, and the commands that list, start and forget runs.
 import t from 'tap'
+import type { Test } from 'tap'
 import { TestCluster } from '../../../src/testing/index.ts'
+import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { callCluster } from '../../support/processes/http-client.ts'
 import { until } from '../../support/processes/process-cluster.ts'
-import { environmentFor, holdfast, start, waitersOf } from '../../support/processes/command-line.ts'
+import {
+  environmentFor,
+  holdfast,
+  program,
+  RunningProcess,
+  start,
+  waitersOf,
+} from '../../support/processes/command-line.ts'
 
 const cluster = await TestCluster.start({ nodes: 1 })
 t.teardown(() => cluster.stop())
@@ -151,4 +160,29 @@ t.test('the command of a job is a child of holdfast, and keeps its exit code and
   const child = start(t, once('echo $PPID; exit 168', 'child'), here)
   t.match(await child.ended, { code: 168, out: `${child.pid}\n` })
   t.match(await holdfast(t, once('kill -KILL $$', 'signaled'), here), { code: 137 })
+})
+
+/** Starts `holdfast` from a shell that has first run `setup`. */
+function startAfter(t: Test, setup: string, args: readonly string[]): RunningProcess {
+  const child = spawnForTest('sh', ['-c', `${setup} && exec "$@"`, 'sh', process.execPath, program, ...args], {
+    env: { ...process.env, ...here },
+    stdio: ['ignore', 'pipe', 'pipe'],
+    detached: true,
+  })
+  t.teardown(() => child.kill('SIGKILL'))
+  return new RunningProcess(child)
+}
+
+t.test('a job still runs after a deployment has removed its working directory', async (t) => {
+  const enter = 'cd "$(mktemp -d)"'
+  const run = startAfter(t, `${enter} && rmdir "$PWD"`, once('echo ran', 'removed'))
+  t.match(await run.ended, { code: 0, out: 'ran\n' })
+  const script = 'if [ -d "$RELEASE" ]; then rmdir "$RELEASE"; else echo ran again; fi'
+  const args = ['schedule', 'removed-schedule', '@every 2s', '--', 'sh', '-c', script]
+  await t.resolves(startAfter(t, `${enter} && export RELEASE="$PWD"`, args).waitForOutput('ran again'))
+})
+
+t.test('a job runs with a limited address space, and with a large one still notices a real-time signal', async (t) => {
+  t.match(await startAfter(t, 'ulimit -v 2000000', once('echo ran', 'small')).ended, { code: 0, out: 'ran\n' })
+  t.match(await startAfter(t, 'ulimit -v 8000000', once('kill -40 $$', 'large')).ended, { code: 168 })
 })
