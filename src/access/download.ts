@@ -2,7 +2,8 @@
 import { get as getHttp } from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import { get as getHttps } from 'node:https'
-import { text as readText } from 'node:stream/consumers'
+import { buffer } from 'node:stream/consumers'
+import { brotliDecompressSync, unzipSync } from 'node:zlib'
 import type { buildConnector } from 'undici'
 import { proxyFor } from './proxy.ts'
 
@@ -37,7 +38,14 @@ async function downloadDirectly(url: URL): Promise<Download> {
   const response = await new Promise<IncomingMessage>((resolve, reject) =>
     get(url, options, resolve).on('error', reject),
   )
-  return { status: response.statusCode, text: await readText(response) }
+  const body = decompress(await buffer(response), response.headers['content-encoding'])
+  return { status: response.statusCode, text: new TextDecoder().decode(body) }
+}
+
+/** An object store sends a document as it was uploaded, even if the request has not asked for its encoding. */
+function decompress(body: Buffer, encoding = ''): Buffer {
+  if (/^(?:gzip|deflate)$/i.test(encoding)) return unzipSync(body)
+  return /^br$/i.test(encoding) ? brotliDecompressSync(body) : body
 }
 
 /** Loading undici takes about 100 ms, so only nodes with a proxy do it. */

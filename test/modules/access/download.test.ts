@@ -1,6 +1,7 @@
 // Tests how a download reads `HTTPS_PROXY`. download.process.test.ts uses a real proxy.
 import { once } from 'node:events'
 import { createServer, setGlobalProxyFromEnv } from 'node:http'
+import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib'
 import t from 'tap'
 import { download } from '../../../src/access/download.ts'
 
@@ -41,4 +42,16 @@ t.test('a direct download ignores the global proxy that NODE_USE_ENV_PROXY sets'
 
 t.test('a download follows no redirect', async (t) => {
   await t.rejects(download(`http://${host}/moved`), { message: /status 302/ })
+})
+
+t.test('a document that is stored compressed, as in an object store, is decoded', async (t) => {
+  const encoders = { gzip: gzipSync, deflate: deflateSync, br: brotliCompressSync }
+  for (const [encoding, encode] of Object.entries(encoders)) {
+    const store = createServer((_, response) =>
+      response.setHeader('content-encoding', encoding).end(encode('["keys"]')),
+    )
+    await once(store.listen(0, '127.0.0.1'), 'listening')
+    t.teardown(() => store.close())
+    t.equal(await download(`http://127.0.0.1:${Object(store.address()).port}/`), '["keys"]', encoding)
+  }
 })
