@@ -49,7 +49,7 @@ t.test('a scheduler is told when to ask again, what to request, and what it has 
   t.match((await get(app, '/v1/jobs/report')).body, { schedule: { dueAt: '2020-01-01T01:30:00.000Z' } })
   const run = '2020-01-01T01:30:00Z'
   t.match(await at(run), { run, waitMs: 86_400_000, askInMs: 10_000 })
-  await release(app, 'report', { token: tokenOf(await acquire(app, 'report', { once: run })) })
+  await release(app, 'report', { token: tokenOf(await acquire(app, 'report', { once: run })), outcome: 'done' })
   t.match(await at('2020-01-01T01:31:00Z'), { run: null, missed: [] })
 
   const { missed } = await at('2020-02-01T01:30:01Z')
@@ -152,7 +152,7 @@ t.test('an extra run that has used its attempts is reported as given up, not as 
 t.test("a run is not reported as early because the scheduler's clock is ahead of the node's", async (t) => {
   const at = schedulerOf('ahead', { cron: '0 * * * *', catchUpMs: 60_000 })
   const { run } = await at('2100-01-01T01:00:01Z')
-  await release(app, 'ahead', { token: tokenOf(await acquire(app, 'ahead', { once: run })) })
+  await release(app, 'ahead', { token: tokenOf(await acquire(app, 'ahead', { once: run })), outcome: 'done' })
   t.match(await at('2100-01-01T01:00:02Z'), { run: null, missed: [] })
 })
 
