@@ -290,7 +290,7 @@ CREATE OR REPLACE FUNCTION holdfast_check_removal() RETURNS trigger
 LANGUAGE plpgsql AS $guard$
 DECLARE
   marker text := 'holdfast.updated_row_' || pg_trigger_depth();
-  stated text;
+  stated bigint;
 BEGIN
   IF TG_OP = 'UPDATE' THEN
     PERFORM set_config(marker, TG_RELID || OLD.ctid::text, true);
@@ -307,16 +307,18 @@ BEGIN
   IF current_setting(marker, true) = TG_RELID || OLD.ctid::text THEN
     RETURN OLD;
   END IF;
-  stated := substring(current_setting('holdfast.fencing_token', true) FROM '^[0-9]{1,16}$');
-  IF stated IS NULL OR stated::bigint NOT BETWEEN 1 AND 9007199254740991 THEN
+  IF current_setting('holdfast.fencing_token', true) SIMILAR TO '[0-9]{1,16}' THEN
+    stated := current_setting('holdfast.fencing_token');
+  END IF;
+  IF stated IS NULL OR stated NOT BETWEEN 1 AND 9007199254740991 THEN
     RAISE EXCEPTION 'a DELETE from % must state the token of its lock, from 1 to 2^53 - 1: '
         'run SET LOCAL holdfast.fencing_token = TOKEN earlier in the same transaction', TG_RELID::regclass
       USING ERRCODE = 'LK400', SCHEMA = TG_TABLE_SCHEMA, TABLE = TG_TABLE_NAME,
         HINT = 'For a migration or a repair, run SET LOCAL holdfast.allow_unguarded = on. Never make up a token.';
   END IF;
-  IF stated::bigint < OLD.fencing_token THEN
+  IF stated < OLD.fencing_token THEN
     RAISE EXCEPTION 'token % is stale for a row of %: % was seen', stated, TG_TABLE_NAME, OLD.fencing_token
-      USING ERRCODE = 'LK412', DETAIL = json_build_object('token', stated::bigint, 'highest', OLD.fencing_token)::text;
+      USING ERRCODE = 'LK412', DETAIL = json_build_object('token', stated, 'highest', OLD.fencing_token)::text;
   END IF;
   RETURN OLD;
 END
