@@ -3,7 +3,7 @@ import { permissionNames } from '../../access/permissions.ts'
 import * as api from '../../api/index.ts'
 import { configErrorsOf } from '../../base/config-source.ts'
 import type { ConfigSourceError } from '../../base/config-source.ts'
-import { firstClusterVersion } from '../../base/ids.ts'
+import { asClusterVersion, firstClusterVersion } from '../../base/ids.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import { usedBy } from '../../lockfsm/state/usage.ts'
@@ -265,6 +265,7 @@ function upgradeView({ node }: Backend, current: ClusterVersion) {
   const { self } = node.setup
   const to = peerVersions.releaseOf(self)?.maxVersion ?? firstClusterVersion
   if (to <= current) return null
-  const missing = peerVersions.upgradeBlocker(current, [])
+  // Every member must support `to`, and not just the version after the current one.
+  const missing = peerVersions.upgradeBlocker(asClusterVersion(to - 1), [])
   return { to, finalizedInMs: peerVersions.dueInMs(current), waitingFor: missing === null ? null : whyMissing(missing) }
 }
