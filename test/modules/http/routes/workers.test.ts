@@ -92,7 +92,7 @@ t.test('a scheduler that stops after its run, without a call in between, announc
   const run = '2020-01-01T01:00:00Z'
   await at('2020-01-01T00:59:00Z')
   await at(run)
-  await release(app, 'brief', { token: tokenOf(await acquire(app, 'brief', { once: run })) })
+  await release(app, 'brief', { token: tokenOf(await acquire(app, 'brief', { once: run })), outcome: 'done' })
   await at('2020-01-01T01:00:01Z', { stopping: true })
   t.match((await get(app, '/v1/jobs/brief')).body, { schedule: { dueAt: '2020-01-01T02:00:00.000Z' } })
 })
