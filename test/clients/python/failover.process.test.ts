@@ -3,7 +3,7 @@ import t from 'tap'
 import { startReplacedCluster } from '../../support/client/replaced-cluster.ts'
 import { acquire, get } from '../../support/http/calling.ts'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
-import { startLossyProxy } from '../../support/proxies/lossy-proxy.ts'
+import { LossyProxy } from '../../support/proxies/lossy-proxy.ts'
 import { free, inOrder, operatorAt, startPython } from '../../support/toolchains/python.ts'
 
 t.setTimeout(300_000)
@@ -14,7 +14,7 @@ const node = (await ProcessCluster.start(t, 1)).node('n1')
 const inSteps = 'clock.stop()\non_connect(lambda *_: clock.advance(1))\n'
 
 t.test('a run whose responses are all lost once is granted, confirmed and completed once', async (t) => {
-  const proxy = await startLossyProxy(t, node.place.httpPort)
+  const proxy = await LossyProxy.start(t, node.place.httpPort)
   let responses = 0
   proxy.fate = (direction) => (direction === 'answer' && responses++ % 2 === 0 ? 'cut' : 'pass')
   const program = 'clock.stop()\nprint(holdfast.Client().once("lossy", "only", lambda lock: lock.attempt, owner="me"))'
@@ -25,7 +25,7 @@ t.test('a run whose responses are all lost once is granted, confirmed and comple
 })
 
 t.test('a grant that never arrives is withdrawn, and an unconfirmed release is reported', async (t) => {
-  const proxy = await startLossyProxy(t, node.place.httpPort)
+  const proxy = await LossyProxy.start(t, node.place.httpPort)
   const source = `${inSteps}
 client = holdfast.Client(ttl=600, timeout=5)
 with report(), client.lock("unconfirmed"):
@@ -41,10 +41,10 @@ with report(), client.lock("unconfirmed"):
 })
 
 t.test('an endpoint of another cluster grants nothing, unless most endpoints have moved there', async (t) => {
-  const own = await startLossyProxy(t, node.place.httpPort)
+  const own = await LossyProxy.start(t, node.place.httpPort)
   const other = await ProcessCluster.start(t, 1)
   const foreign = other.node('n1')
-  const alias = await startLossyProxy(t, foreign.place.httpPort)
+  const alias = await LossyProxy.start(t, foreign.place.httpPort)
   const source = `${inOrder}${inSteps}
 client = holdfast.Client(ttl=600, timeout=6)
 lock = client.acquire("kept" + os.environ["HOLDFAST_ENDPOINTS"])
@@ -83,7 +83,7 @@ for client in (first, second):
 })
 
 t.test('a failed release is retried, with or without a second call', async (t) => {
-  const proxy = await startLossyProxy(t, node.place.httpPort)
+  const proxy = await LossyProxy.start(t, node.place.httpPort)
   const source = `${inSteps}
 client = holdfast.Client(ttl=3600, timeout=3)
 with client.lock("retried/block"):
@@ -106,7 +106,7 @@ input()`
 })
 
 t.test('a release that has failed for good fails again, even while a slow logger still reports it', async (t) => {
-  const proxy = await startLossyProxy(t, node.place.httpPort)
+  const proxy = await LossyProxy.start(t, node.place.httpPort)
   const source = `${inSteps}
 import logging
 lock = holdfast.Client(ttl=3, timeout=3).acquire("abandoned")
@@ -122,7 +122,7 @@ with report(): lock.release()`
 })
 
 t.test('a block succeeds if its lease expires only after the work, while the release is retried', async (t) => {
-  const proxy = await startLossyProxy(t, node.place.httpPort)
+  const proxy = await LossyProxy.start(t, node.place.httpPort)
   const source = `
 clock.stop()
 with report(), holdfast.Client(ttl=2, timeout=60).lock("finished"):

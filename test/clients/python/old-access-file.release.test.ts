@@ -1,14 +1,12 @@
 // Tests the Node.js client, the CLI and the Python client against three nodes, of which one has an old access file.
 import { copyFileSync } from 'node:fs'
-import { once } from 'node:events'
-import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import t from 'tap'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import { holdfast } from '../../support/processes/command-line.ts'
 import { call } from '../../support/processes/http-client.ts'
-import { freePort, ProcessCluster, until } from '../../support/processes/process-cluster.ts'
-import type { ClusterNode } from '../../support/processes/process-cluster.ts'
+import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
+import { LossyProxy } from '../../support/proxies/lossy-proxy.ts'
 import { authority, certificate, writeCredentials } from '../../support/tls/test-certificates.ts'
 import { startPython } from '../../support/toolchains/python.ts'
 import { releaseOnAbort } from '../../support/client/release-on-abort.ts'
@@ -40,19 +38,11 @@ const timeoutMs = 600_000
 const reloads = (): number => stale.log.split('was read again').length
 
 t.test('holders behind one address keep their locks when their node gets an old file', async (t) => {
-  let target: ClusterNode = stale
-  const balancer = createServer((client) => {
-    const node = connect(target.place.httpPort, '127.0.0.1')
-    for (const socket of [client, node]) socket.unref().on('error', () => [client, node].map((each) => each.destroy()))
-    client.pipe(node).pipe(client)
-  })
-  const port = await freePort()
-  await once(balancer.listen(port, '127.0.0.1').unref(), 'listening')
-  const address = `http://127.0.0.1:${port}`
-  await using client = new LockClient({ endpoints: [address], key, timeoutMs, onTrouble: () => {} })
+  const balancer = await LossyProxy.start(t, stale.place.httpPort)
+  await using client = new LockClient({ endpoints: [balancer.url], key, timeoutMs, onTrouble: () => {} })
   const lock = releaseOnAbort(await client.acquire('search/node', { ttlMs: 45_000 }))
   const source = `with holdfast.Client(timeout=600) as client, client.lock("search/python", ttl=45): input("held\\n")`
-  const program = startPython(t, source, { env: { HOLDFAST_ENDPOINTS: address, HOLDFAST_KEY: key } })
+  const program = startPython(t, source, { env: { HOLDFAST_ENDPOINTS: balancer.url, HOLDFAST_KEY: key } })
   await program.line()
 
   const before = reloads()
@@ -60,7 +50,7 @@ t.test('holders behind one address keep their locks when their node gets an old 
   await until('n1 has the old file', async () => reloads() > before)
   // The Node.js client acquired its lock first, so its renewal was due earlier.
   await program.logged(/could not renew lock 'search\/python': unauthenticated/)
-  target = current
+  balancer.targetPort = current.place.httpPort
   await using reader = new LockClient({ endpoints: [current.url], key, timeoutMs, followLeader: false })
   const renewalOf = async (name: string): Promise<void> => {
     const leftMs = async () => (await reader.inspect(name)).holders[0]?.expiresInMs ?? 0

@@ -15,7 +15,7 @@ import { isAlive } from '../../support/processes/command-line.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { call, lockUrl, tokenIn } from '../../support/processes/http-client.ts'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
-import { WatchedProxy } from '../../support/proxies/watched-proxy.ts'
+import { LossyProxy } from '../../support/proxies/lossy-proxy.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import { runtimes } from './runtimes.ts'
 
@@ -91,10 +91,10 @@ async function assertKept(t: Test, holder: Holder, warnings = /^$/): Promise<voi
 
 /** Cuts a blocked holder off from the cluster, and resolves with how it ended. */
 async function cutOff(t: Test, command: readonly string[], plan: Plan): Promise<unknown> {
-  const proxy = await WatchedProxy.start(t, node.place.httpPort)
+  const proxy = await LossyProxy.start(t, node.place.httpPort)
   const blocked = { ttlMs: widestMarginTtlMs, blocks: true, ...plan } as const
   const holder = await startHolder(t, command, blocked, { HOLDFAST_ENDPOINTS: proxy.url })
-  proxy.cut()
+  proxy.blackhole()
   tokenIn(await call(lockUrl(node.url, holder.lock, 'acquire'), { body: { waitMs: 200_000 }, timeoutMs: 240_000 }))
   t.equal(isAlive(holder.pid), false, 'the process is dead when the next holder gets the lock')
   return holder.exited

@@ -3,12 +3,12 @@
 import type { Test } from 'tap'
 import { startOneMember } from '../http/one-member.ts'
 import { listen } from '../http/raw-connection.ts'
-import { startLossyProxy } from '../proxies/lossy-proxy.ts'
+import { LossyProxy } from '../proxies/lossy-proxy.ts'
 
 export async function startReplacedCluster(t: Test) {
   const [former, current] = await Promise.all([startOneMember(), startOneMember()])
   t.teardown(() => Promise.all([former, current].map((member) => member[Symbol.asyncDispose]())))
-  const proxy = await startLossyProxy(t, await listen(former.app))
+  const proxy = await LossyProxy.start(t, await listen(former.app))
   const port = await listen(current.app)
   return {
     url: proxy.url,

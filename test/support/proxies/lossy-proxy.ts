@@ -1,55 +1,92 @@
-// A proxy between a client and a node that drops the requests, responses or connections that a test selects. Data that
-// it passes is forwarded immediately.
+// A proxy between a client and a node that records the path of every call, and drops the requests, responses or
+// connections that a test selects. Data that it passes is forwarded immediately.
+import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
-import type { Socket } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
 import type { Test } from 'tap'
 
 /** Whether a chunk of data is forwarded or dropped. The `cut` variants also close the connection. */
 export type Fate = 'pass' | 'lose' | 'cut' | 'passAndCut'
+type Direction = 'request' | 'answer'
 
-export interface LossyProxy {
-  readonly url: string
+/** Matches an HTTP request line, or a call on a multiplexed connection. */
+const call = /^(?:(?:GET|POST|DELETE) (\S+) HTTP|\{"id":\d+,"method":"\w+","path":"([^"]+)")/gm
+
+export class LossyProxy {
+  url = ''
+  /** The loopback port to which new connections are forwarded. */
+  targetPort: number
   /** Decides what happens to each chunk. A test can replace it at any time. */
-  fate: (direction: 'request' | 'answer') => Fate
-  /** Closes all connections, and forwards later ones to this port. */
-  moveTo(port: number): void
-}
+  fate: (direction: Direction) => Fate = () => 'pass'
+  /** The paths of all calls that the client sent, in order. */
+  readonly paths: string[] = []
+  readonly #sockets = new Set<Socket>()
+  #isBlackhole = false
 
-/** Forwards to `port` on this machine. Everything is closed when the test ends. */
-export async function startLossyProxy(t: Test, port: number): Promise<LossyProxy> {
-  let target = port
-  const sockets = new Set<Socket>()
-  const keep = (socket: Socket): Socket => {
-    sockets.add(socket)
-    return socket.on('error', () => {}).on('close', () => sockets.delete(socket))
+  private constructor(targetPort: number) {
+    this.targetPort = targetPort
   }
-  const server = createServer((client) => {
-    const node = keep(connect(target, '127.0.0.1'))
-    keep(client)
-    carry('request', { from: client, to: node })
-    carry('answer', { from: node, to: client })
-  })
-  const carry = (direction: 'request' | 'answer', { from, to }: { from: Socket; to: Socket }): void => {
+
+  /** Everything is closed when the test ends. */
+  static async start(t: Test, targetPort: number): Promise<LossyProxy> {
+    const proxy = new LossyProxy(targetPort)
+    const server = createServer((client) => proxy.#accept(client))
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    t.teardown(async () => {
+      proxy.#closeConnections()
+      await new Promise((resolve) => server.close(resolve))
+    })
+    proxy.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    return proxy
+  }
+
+  get renewals(): number {
+    return this.paths.filter((path) => path.endsWith('/renew')).length
+  }
+
+  /** Closes all connections, and forwards later ones to this port. */
+  moveTo(port: number): void {
+    this.targetPort = port
+    this.#closeConnections()
+  }
+
+  /** Closes all connections. Later ones are accepted but get no response. */
+  blackhole(): void {
+    this.#isBlackhole = true
+    this.#closeConnections()
+  }
+
+  #closeConnections(): void {
+    for (const socket of this.#sockets) socket.destroy()
+  }
+
+  #accept(client: Socket): void {
+    this.#track(client)
+    if (this.#isBlackhole) return
+    const node = connect(this.targetPort, '127.0.0.1')
+    this.#track(node)
+    client.on('data', (chunk) => this.#recordCalls(chunk.toString('latin1')))
+    this.#forward('request', { from: client, to: node })
+    this.#forward('answer', { from: node, to: client })
+  }
+
+  #track(socket: Socket): void {
+    this.#sockets.add(socket)
+    socket.on('error', () => {}).on('close', () => this.#sockets.delete(socket))
+  }
+
+  #recordCalls(text: string): void {
+    for (const [, ofRequest, ofLine = ''] of text.matchAll(call)) this.paths.push(ofRequest ?? ofLine)
+  }
+
+  #forward(direction: Direction, { from, to }: { from: Socket; to: Socket }): void {
     from.on('close', () => to.destroy())
     from.on('data', (chunk) => {
-      const fate = proxy.fate(direction)
+      const fate = this.fate(direction)
       if (fate === 'pass' || fate === 'passAndCut') to.write(chunk)
       if (fate === 'cut') to.destroy()
       if (fate === 'passAndCut') to.end()
       if (fate === 'cut' || fate === 'passAndCut') from.destroy()
     })
   }
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  t.teardown(async () => {
-    for (const socket of sockets) socket.destroy()
-    await new Promise((resolve) => server.close(resolve))
-  })
-  const address = server.address()
-  const own = typeof address === 'object' && address !== null ? address.port : 0
-  const moveTo = (next: number): void => {
-    target = next
-    for (const socket of sockets) socket.destroy()
-  }
-  const proxy: LossyProxy = { url: `http://127.0.0.1:${own}`, fate: () => 'pass', moveTo }
-  return proxy
 }

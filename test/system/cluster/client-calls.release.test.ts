@@ -11,7 +11,7 @@ import { processEnvironment } from '../../../src/client/environment.ts'
 import type { ClientOptions } from '../../../src/client/shared/types.ts'
 import { freePort, ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import { startHostileServer } from '../../support/client/hostile-server.ts'
-import { startLossyProxy } from '../../support/proxies/lossy-proxy.ts'
+import { LossyProxy } from '../../support/proxies/lossy-proxy.ts'
 
 const cluster = await ProcessCluster.start(t, 3)
 const urls = cluster.nodes.map(({ url }) => url)
@@ -59,7 +59,7 @@ t.test('one good endpoint among bad ones is enough', async (t) => {
 
 t.test('grants whose responses are lost are released', async (t) => {
   const observer = clientOf(t, urls)
-  const proxy = await startLossyProxy(t, n1.place.httpPort)
+  const proxy = await LossyProxy.start(t, n1.place.httpPort)
   const client = clientOf(t, [proxy.url], { timeoutMs: 8000 })
   // The first request is the upgrade, without whose response the client would send no call.
   let requests = 0
@@ -139,7 +139,7 @@ for (const [end, words] of [
 
 t.test('on a lossy network, a lock never has two holders, and nothing is left behind', async (t) => {
   const observer = clientOf(t, urls)
-  const proxies = await Promise.all(cluster.nodes.map(({ place }) => startLossyProxy(t, place.httpPort)))
+  const proxies = await Promise.all(cluster.nodes.map(({ place }) => LossyProxy.start(t, place.httpPort)))
   const fates = ['cut', 'passAndCut', 'lose'] as const
   for (const proxy of proxies) {
     proxy.fate = () => (Math.random() < 0.1 ? (fates[Math.floor(Math.random() * 3)] ?? 'cut') : 'pass')

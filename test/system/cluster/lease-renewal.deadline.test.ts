@@ -11,7 +11,7 @@ import { LockClient, lostExitCode } from '../../../src/client/index.ts'
 import { isAlive } from '../../support/processes/command-line.ts'
 import { call, lockUrl, tokenIn } from '../../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
-import { WatchedProxy } from '../../support/proxies/watched-proxy.ts'
+import { LossyProxy } from '../../support/proxies/lossy-proxy.ts'
 
 const node = (await ProcessCluster.start(t, 1)).node('n1')
 const program = fromRoot('test/support/processes/lock-holder.ts')
@@ -33,11 +33,11 @@ interface HeldLock {
 /** A process that holds a lock through a proxy. */
 class Holder {
   readonly process: ChildProcess
-  readonly proxy: WatchedProxy
+  readonly proxy: LossyProxy
   token = 0
   readonly #lines: AsyncIterator<string>
 
-  private constructor(proxy: WatchedProxy, held: HeldLock) {
+  private constructor(proxy: LossyProxy, held: HeldLock) {
     this.proxy = proxy
     const parts = [program, proxy.url, held.name, String(held.ttlMs), held.onLost, String(held.blockAtOnceMs ?? 0)]
     this.process = spawnForTest(process.execPath, parts, { stdio: ['pipe', 'pipe', 'inherit'] })
@@ -47,7 +47,7 @@ class Holder {
   }
 
   static async start(t: Test, held: HeldLock): Promise<Holder> {
-    const holder = new Holder(await WatchedProxy.start(t, node.place.httpPort), held)
+    const holder = new Holder(await LossyProxy.start(t, node.place.httpPort), held)
     t.teardown(() => holder.process.kill('SIGKILL'))
     const said = await holder.heard()
     holder.token = Number(said['held'])
@@ -85,7 +85,7 @@ t.test('a process that is blocked and cut off is killed before the lock is grant
   const exited = once(holder.process, 'exit')
   holder.tell('block 600000')
   const granted = next('killed')
-  holder.proxy.cut()
+  holder.proxy.blackhole()
   const token = await granted
   t.equal(isAlive(holder.process.pid ?? 0), false, 'dead when the next holder is granted it')
   t.same(await exited, [null, 'SIGKILL'])
@@ -96,7 +96,7 @@ t.test('with onLost exit, a process that is cut off exits cleanly and runs its e
   const holder = await Holder.start(t, { name: 'exits', ttlMs: widestMarginTtlMs, onLost: 'exit' })
   const exited = once(holder.process, 'exit')
   const granted = next('exits')
-  holder.proxy.cut()
+  holder.proxy.blackhole()
   t.same(await holder.heard(), { aborted: true })
   t.same(await holder.heard(), { exits: lostExitCode, isHeld: false, isAborted: true, remainingMs: 0 })
   t.same(await exited, [lostExitCode, null])
@@ -108,7 +108,7 @@ t.test('with onLost exit, a process that is blocked and cut off is killed', asyn
   const exited = once(holder.process, 'exit')
   holder.tell('block 600000')
   const granted = next('cannot exit')
-  holder.proxy.cut()
+  holder.proxy.blackhole()
   await granted
   t.equal(isAlive(holder.process.pid ?? 0), false, 'dead when the next holder is granted it')
   t.same(await exited, [null, 'SIGKILL'])
@@ -132,7 +132,7 @@ t.test('a process that was paused past its deadline sees the lock as lost at its
 })
 
 t.test('a released lock or closed session is no longer renewed', async (t) => {
-  const proxy = await WatchedProxy.start(t, node.place.httpPort)
+  const proxy = await LossyProxy.start(t, node.place.httpPort)
   const client = new LockClient({ endpoints: [proxy.url], followLeader: false, ttlMs })
   t.teardown(() => client.close())
   const lock = await client.acquire('given back')
@@ -165,7 +165,7 @@ t.test('a lock, a session and a leadership are renewed for as long as they are h
 })
 
 t.test('if the cluster is unreachable, work under a lock is stopped in time and no call hangs', async (t) => {
-  const proxy = await WatchedProxy.start(t, node.place.httpPort)
+  const proxy = await LossyProxy.start(t, node.place.httpPort)
   const client = new LockClient({
     endpoints: [proxy.url],
     followLeader: false,
@@ -174,7 +174,7 @@ t.test('if the cluster is unreachable, work under a lock is stopped in time and 
     onTrouble: () => {},
   })
   const working = client.withLock('cut off', async ({ lock, signal }) => {
-    proxy.cut()
+    proxy.blackhole()
     await once(signal, 'abort')
     t.equal(lock.remainingMs(), 0)
     return 'too late'
