@@ -3,7 +3,7 @@ import t from 'tap'
 import { runConnectionCases, shortSelection } from '../conformance/connections/driver.ts'
 import { runMatrix, startTestbed } from '../conformance/driver.ts'
 import type { Plan } from '../conformance/driver.ts'
-import { startSecureNode } from '../python/secure-node.ts'
+import { startSecureCluster } from '../../support/tls/secure-cluster.ts'
 import { root } from '../../support/checkout.ts'
 import { buildAdapter, editedFiles, run } from '../../support/toolchains/go.ts'
 import { mutants } from './mutants.ts'
@@ -12,7 +12,7 @@ import { mutants } from './mutants.ts'
 t.setTimeout(900_000)
 const options = { timeout: 900_000 }
 
-const node = await startSecureNode(t)
+const { env, key } = await startSecureCluster(t, 1)
 
 t.test('`go vet`, `go fix` and gofmt accept the source', { ...options }, async (t) => {
   t.equal(await run(['go', 'vet', './...']), '')
@@ -35,8 +35,7 @@ t.test('`go vet`, `go fix` and gofmt accept the source', { ...options }, async (
 })
 
 t.test('the tests pass under the race detector, on virtual time and with a real node', { ...options }, async (t) => {
-  const { url, key, file } = node
-  const flags = [`-node=${url}`, `-key=${key}`, `-ca=${file('ca.pem')}`]
+  const flags = [`-node=${env.HOLDFAST_ENDPOINTS}`, `-key=${key}`, `-ca=${env.HOLDFAST_CA_FILE}`]
   t.match(await run(['go', 'test', '-vet=off', '-v', '.', '-args', ...flags]), /^--- PASS: TestRealNode /m)
 })
 

@@ -1,16 +1,14 @@
 // Lets a Go program, installed as the guide says, contend with Node.js and Python over TLS while leaders are killed.
 import t from 'tap'
-import type { Test } from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { interpreter, pythonEnvironment } from '../../support/toolchains/python.ts'
 import { built, root } from '../../support/checkout.ts'
-import { holdfast, RunningProcess } from '../../support/processes/command-line.ts'
+import { RunningProcess } from '../../support/processes/command-line.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
-import { call } from '../../support/processes/http-client.ts'
-import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
-import type { ClusterNode } from '../../support/processes/process-cluster.ts'
+import { until } from '../../support/processes/process-cluster.ts'
+import { startSecureCluster } from '../../support/tls/secure-cluster.ts'
 import { buildProject } from '../../support/toolchains/go.ts'
 
 t.setTimeout(900_000)
@@ -36,56 +34,13 @@ while True:
         time.sleep(0.02)
         ledger.write(b"exit Python %d\\n" % lock.token)`
 
-async function startSecureCluster(t: Test) {
-  const cluster = await ProcessCluster.prepare(t, 3)
-  const file = (name: string) => join(cluster.directory, name)
-  await holdfast(t, ['tls', 'ca', '--dir', cluster.directory])
-  for (const { id } of cluster.nodes)
-    await holdfast(t, ['tls', 'cert', id, '--host', '127.0.0.1', '--dir', cluster.directory])
-  const added = await holdfast(t, ['key', 'add', 'billing', '--hold', 'billing/'], {
-    HOLDFAST_ACCESS_FILE: file('access.json'),
-  })
-  writeFileSync(file('key'), added.out)
-  const urlOf = (node: ClusterNode) => node.url.replace('http:', 'https:')
-  const request = {
-    method: 'GET',
-    ca: readFileSync(file('ca.pem'), 'utf8'),
-    headers: { authorization: `Bearer ${added.out.trim()}` },
-  } as const
-  const start = async (node: ClusterNode) => {
-    const cert = file(`${node.id}.pem`)
-    const key = file(`${node.id}.key`)
-    const peerTls = { 'peer-cert': cert, 'peer-key': key, 'peer-ca': file('ca.pem') }
-    node.start({
-      ...peerTls,
-      'http-url': urlOf(node),
-      'http-cert': cert,
-      'http-key': key,
-      'access-file': file('access.json'),
-    })
-    await until(`${node.id} is ready`, async () => (await call(`${urlOf(node)}/readyz`, request)).status === 200)
-  }
-  const leader = () =>
-    until('a leader is known', async () => {
-      const { headers } = await call(`${urlOf(cluster.node('n1'))}/v1/locks/billing%2Fledger`, request)
-      return cluster.nodes.find((node) => urlOf(node) === headers['holdfast-leader']) ?? null
-    })
-  await Promise.all(cluster.nodes.map(start))
-  const env = {
-    HOLDFAST_ENDPOINTS: cluster.nodes.map(urlOf).join(),
-    HOLDFAST_CA_FILE: file('ca.pem'),
-    HOLDFAST_KEY_FILE: file('key'),
-  }
-  return { start, leader, file, env }
-}
-
 t.test('no critical sections overlap through five leader kills', { timeout: 900_000 }, async (t) => {
   const commands = {
     Go: [await buildProject(t, readFileSync(join(root, 'test/clients/go/contender/main.go'), 'utf8'))],
     'Node.js': [process.execPath, '--input-type=module', '--eval', nodeProgram],
     Python: [interpreter, '-c', pythonProgram],
   }
-  const cluster = await startSecureCluster(t)
+  const cluster = await startSecureCluster(t, 3)
   const LEDGER = cluster.file('ledger')
   writeFileSync(LEDGER, '')
   const env = { ...process.env, ...pythonEnvironment, ...cluster.env, LEDGER, GORACE: 'halt_on_error=1' }

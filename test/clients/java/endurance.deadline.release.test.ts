@@ -5,7 +5,7 @@ import { root } from '../../support/checkout.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import { startDistantLink } from './distant-link.ts'
 import { compile, quickStart, readProgram, run, startProgram } from '../../support/toolchains/java.ts'
-import { startTlsCluster } from './tls-cluster.ts'
+import { startSecureCluster } from '../../support/tls/secure-cluster.ts'
 
 t.setTimeout(1_200_000)
 const options = { timeout: 900_000 }
@@ -16,7 +16,7 @@ const classPath = await compile(t, {
 })
 
 t.test('128 MiB are enough for 1,500 waiters over TLS', { ...options }, async (t) => {
-  const { read, env } = await startTlsCluster(t)
+  const { read, env } = await startSecureCluster(t, 3, { isClientTlsOnly: true })
   const flags = ['-Xmx128m', '-XX:+ExitOnOutOfMemoryError', '-cp', classPath]
   const { child, nextLine } = startProgram(t, ['java', ...flags, 'ManyWaiters', '1500'], env)
   // Waiters take turns on fewer connections at first, so the heap is fullest after several polls.
@@ -30,7 +30,7 @@ t.test('128 MiB are enough for 1,500 waiters over TLS', { ...options }, async (t
 })
 
 t.test('1,000 waiters stay queued through a leader kill, at a round trip of 100 ms', { ...options }, async (t) => {
-  const { cluster, leader, read, env } = await startTlsCluster(t)
+  const { cluster, leader, read, env } = await startSecureCluster(t, 3, { isClientTlsOnly: true })
   const victim = await leader()
   let isKilled = false
   // All waiters start at the leader, so that all of them must reconnect.

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import { jar, quickStart, readProgram, run } from '../../support/toolchains/java.ts'
-import { startTlsCluster } from './tls-cluster.ts'
+import { startSecureCluster } from '../../support/tls/secure-cluster.ts'
 
 const timeout = 600_000
 t.setTimeout(timeout)
@@ -22,7 +22,7 @@ t.test('a linked application takes a lock over TLS', { timeout }, async (t) => {
   const modules = ['-p', [jar, 'classes'].join(delimiter), '--add-modules', 'application']
   await run(['jlink', ...modules, '--output', 'image'], directory)
 
-  const { env } = await startTlsCluster(t)
+  const { env } = await startSecureCluster(t, 3, { isClientTlsOnly: true })
   const java = [join(directory, 'image/bin/java'), ...quickStart]
   const main = ['-m', 'application/application.Linked']
   t.equal(await run([...java, ...main], directory, env), 'locked\n')
