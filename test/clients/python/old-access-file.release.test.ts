@@ -7,7 +7,7 @@ import { holdfast } from '../../support/processes/command-line.ts'
 import { call } from '../../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import { LossyProxy } from '../../support/proxies/lossy-proxy.ts'
-import { authority, certificate, writeCredentials } from '../../support/tls/test-certificates.ts'
+import { authority, issuePeerTls } from '../../support/tls/test-certificates.ts'
 import { startPython } from '../../support/toolchains/python.ts'
 import { releaseOnAbort } from '../../support/client/release-on-abort.ts'
 
@@ -27,8 +27,7 @@ await edit('revoke', revokedKey.split('_')[1] ?? '')
 
 const ca = await authority()
 for (const node of cluster.nodes) {
-  const own = writeCredentials(t, node.id, await certificate(ca, [node.id]), ca.certificate)
-  const tls = { 'peer-cert': own.certificate, 'peer-key': own.key, 'peer-ca': own.authorities ?? '' }
+  const tls = await issuePeerTls(t, ca, [node.id])
   copyFileSync(file('new'), file(node.id))
   node.start({ ...tls, 'access-file': file(node.id) })
 }

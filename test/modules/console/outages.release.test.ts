@@ -7,7 +7,7 @@ import type { Test } from 'tap'
 import { TestCluster } from '../../../src/testing/index.ts'
 import { call } from '../../support/processes/http-client.ts'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
-import { authority, certificate, days, writeCredentials } from '../../support/tls/test-certificates.ts'
+import { authority, days, issuePeerTls } from '../../support/tls/test-certificates.ts'
 import { column, launch, open, sizes, visit } from './browser.ts'
 import { enterKey, keys, startKeyedConsole, writeAccessFile } from './keyed-node.ts'
 import { openSession, pagesWith, take } from './sample-data.ts'
@@ -22,8 +22,7 @@ async function startWithPeerTls(t: Test, cluster: ProcessCluster, validDaysOf: (
   const ca = await authority()
   for (const node of cluster.nodes) {
     const validity = days(-1, validDaysOf(node.id))
-    const files = writeCredentials(t, node.id, await certificate(ca, [node.id], validity), ca.certificate)
-    node.start({ 'peer-cert': files.certificate, 'peer-key': files.key, 'peer-ca': files.authorities ?? '' })
+    node.start(await issuePeerTls(t, ca, [node.id], validity))
   }
   await Promise.all(cluster.nodes.map((node) => node.ready()))
 }

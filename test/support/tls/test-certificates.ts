@@ -42,6 +42,17 @@ export function writeCredentials(t: Test, name: string, own: CertificateWithKey,
   }
 }
 
+/** Writes or overwrites a certificate for these members, and returns the flags that turn on peer TLS with it. */
+export async function issuePeerTls(
+  t: Test,
+  ca: CertificateWithKey,
+  ids: readonly string[],
+  other: Partial<CertificateRequest> = {},
+) {
+  const files = writeCredentials(t, ids.join('-'), await certificate(ca, ids, other), ca.certificate)
+  return { 'peer-cert': files.certificate, 'peer-key': files.key, 'peer-ca': files.authorities ?? '' }
+}
+
 export interface Report {
   readonly level: string
   readonly message: string

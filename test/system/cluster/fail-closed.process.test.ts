@@ -7,7 +7,7 @@ import { LockClient } from '../../../src/client/lock-client.ts'
 import { holdfast } from '../../support/processes/command-line.ts'
 import { call, callCluster } from '../../support/processes/http-client.ts'
 import { ProcessCluster, stableLeader, until } from '../../support/processes/process-cluster.ts'
-import { authority, certificate, writeCredentials } from '../../support/tls/test-certificates.ts'
+import { authority, issuePeerTls } from '../../support/tls/test-certificates.ts'
 
 t.setTimeout(300_000)
 
@@ -19,9 +19,7 @@ const accessFile = join(t.testdir({ 'access.json': JSON.stringify({ identities }
 const cluster = await ProcessCluster.prepare(t, 3, stableLeader)
 const n1 = cluster.node('n1')
 const n3 = cluster.node('n3')
-const ca = await authority()
-const own = writeCredentials(t, 'all', await certificate(ca, ['n1', 'n2', 'n3']), ca.certificate)
-const tls = { 'peer-cert': own.certificate, 'peer-key': own.key, 'peer-ca': join(t.testdirName, 'all.ca') }
+const tls = await issuePeerTls(t, await authority(), ['n1', 'n2', 'n3'])
 for (const node of cluster.nodes) node.start(node === n3 ? tls : { ...tls, 'access-file': accessFile })
 await n1.ready()
 
@@ -128,7 +126,7 @@ t.test('a key that is removed on only two nodes fails status, and shows in the m
 })
 
 t.test('files that failed to reload show in the API, status and the metrics until they are corrected', async (t) => {
-  const before = [accessFile, own.key].map((file) => [file, readFileSync(file, 'utf8')] as const)
+  const before = [accessFile, tls['peer-key']].map((file) => [file, readFileSync(file, 'utf8')] as const)
   const broken = async () =>
     (await get(`${n1.url}/metrics`, reader.key)).text.match(/(?<=in_force\{source=")\w+(?="} 0)/g) ?? []
   for (const [file] of before) writeFileSync(file, '{\n"identities": {},\n}')

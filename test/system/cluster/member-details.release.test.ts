@@ -5,7 +5,7 @@ import type { ClusterView } from '../../../src/api/cluster.ts'
 import { callCluster, lockUrl } from '../../support/processes/http-client.ts'
 import { ProcessCluster, stableLeader, until } from '../../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../../support/processes/process-cluster.ts'
-import { authority, certificate, dayMs, days, writeCredentials } from '../../support/tls/test-certificates.ts'
+import { authority, dayMs, days, issuePeerTls } from '../../support/tls/test-certificates.ts'
 
 t.setTimeout(300_000)
 
@@ -21,12 +21,8 @@ t.test("every node reports every member's certificates and replication lag", asy
   // A new leader would not know the lag of the paused member.
   const cluster = await ProcessCluster.prepare(t, 3, stableLeader)
   const ca = await authority()
-  const issue = async (id: string, validDays: number) =>
-    writeCredentials(t, id, await certificate(ca, [id], days(-1, validDays + 0.5)), ca.certificate)
-  for (const [index, node] of cluster.nodes.entries()) {
-    const files = await issue(node.id, 10 * (index + 1))
-    node.start({ 'peer-cert': files.certificate, 'peer-key': files.key, 'peer-ca': files.authorities ?? '' })
-  }
+  const issue = (id: string, validDays: number) => issuePeerTls(t, ca, [id], days(-1, validDays + 0.5))
+  for (const [index, node] of cluster.nodes.entries()) node.start(await issue(node.id, 10 * (index + 1)))
   await Promise.all(cluster.nodes.map((node) => node.ready()))
   const reports = (node: ClusterNode, expected: string) =>
     until(`${node.id} reports ${expected}`, async () => {

@@ -7,7 +7,7 @@ import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import { holdfast } from '../../support/processes/command-line.ts'
 import { callCluster, lockUrl, tokenIn } from '../../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
-import { authority, certificate, writeCredentials } from '../../support/tls/test-certificates.ts'
+import { authority, issuePeerTls } from '../../support/tls/test-certificates.ts'
 
 const old = await ProcessCluster.start(t, 1)
 const survivor = old.node('n1')
@@ -58,9 +58,7 @@ t.test("after `recover`, one team's long lease blocks only the locks that it may
     Object.entries(keys).map(([name, { id, sha256 }]) => [name, { hold: [`${name}/`], keys: [{ id, sha256 }] }]),
   )
   const accessFile = join(t.testdir({ 'access.json': JSON.stringify({ identities }) }), 'access.json')
-  const ca = await authority()
-  const own = writeCredentials(t, 'all', await certificate(ca, ['n1', 'n2']), ca.certificate)
-  const tls = { 'peer-cert': own.certificate, 'peer-key': own.key, 'peer-ca': join(t.testdirName, 'all.ca') }
+  const tls = await issuePeerTls(t, await authority(), ['n1', 'n2'])
   const flags = { ...tls, 'access-file': accessFile }
   const shared = await ProcessCluster.prepare(t, 2)
   const node = shared.node('n1')

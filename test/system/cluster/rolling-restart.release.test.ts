@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { createKey } from '../../../src/access/access-keys.ts'
 import { call } from '../../support/processes/http-client.ts'
 import { ClusterNode, ProcessCluster, until } from '../../support/processes/process-cluster.ts'
-import { authority, certificate, writeCredentials } from '../../support/tls/test-certificates.ts'
+import { authority, issuePeerTls } from '../../support/tls/test-certificates.ts'
 
 t.setTimeout(300_000)
 
@@ -23,9 +23,7 @@ const writeAccessFile = (...issuers: readonly string[]): void => {
   writeFileSync(file('access.json'), JSON.stringify({ identities, issuers: Object.fromEntries(entries) }))
 }
 t.testdir()
-const ca = await authority()
-const own = writeCredentials(t, 'all', await certificate(ca, ['n1', 'n2', 'n3']), ca.certificate)
-const closed = { 'peer-cert': own.certificate, 'peer-key': own.key, 'peer-ca': join(t.testdirName, 'all.ca') }
+const closed = await issuePeerTls(t, await authority(), ['n1', 'n2', 'n3'])
 const secured = { ...closed, 'access-file': file('access.json') }
 
 writeFileSync(file('systemd-notify'), `#!/bin/sh\necho "$*" >>"$NOTIFY_SOCKET"\n`, { mode: 0o755 })
