@@ -25,4 +25,6 @@ const awaitProperty: Rule = {
   }),
 }
 
-export default { meta: { name: 'holdfast' }, rules: { 'await-property': awaitProperty } }
+const rules: Readonly<Record<string, object>> = { 'await-property': awaitProperty }
+
+export default { meta: { name: 'holdfast' }, rules }
