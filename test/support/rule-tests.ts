@@ -31,6 +31,7 @@ export const healthySeries = [
     'groups_unlisted',
     'groups_without_workers_unlisted',
     'pause_oldest_age_seconds',
+    'quarantine_remaining_seconds',
     'runs_evicted_prematurely_total',
     'digest_differences_total',
   ].map((name) => series(`holdfast_${name}`, 0)),
