@@ -30,6 +30,7 @@ export function* inspect(deps: ClientDeps, caller: Caller, node: NodeId): Task {
         params: { lock, requestId: shared.lastRequests.get(lock) ?? 'never-sent-0000000000' },
       },
       { operation: 'readLastEvents', params: { lock } },
+      { operation: 'readSessionTokens', params: { session } },
       { operation: 'readJob', params: { lock } },
       { operation: 'readGroup', params: { group: 'group' } },
       ...(['listJobs', 'listGroups', 'listPauses', 'listDeadlocks', 'readIdentities', 'backup'] as const).map(
