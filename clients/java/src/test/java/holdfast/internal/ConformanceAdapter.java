@@ -19,8 +19,8 @@ import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * Connects the client to the conformance driver, whose protocol is in
- * test/clients/conformance/README.md. It uses the public API, except for JSON and to shift the
- * wall clock.
+ * test/clients/conformance/README.md. It uses the public API, except for JSON and to shift the wall
+ * clock.
  */
 final class ConformanceAdapter {
   private static final PrintStream OUTPUT = new PrintStream(System.out, true, UTF_8);
