@@ -123,7 +123,7 @@ t.test('a node of an unfinalized cluster serves after finalize-upgrade, and can 
   t.match(rejection, { status: 503, body: { code: 'no_leader', detail: /finalize-upgrade/ } })
   await checkHeld(t, second, token)
   t.equal(await second.version(), 10)
-  t.match((await first.get('/v1/cluster')).body.upgrade, { to: 12, waitingFor: /n2 runs Holdfast 2\.0\.0/ })
+  t.match((await first.get('/v1/cluster')).body['upgrade'], { to: 12, waitingFor: /n2 runs Holdfast 2\.0\.0/ })
   await until('it is finalized', async () => (await first.post('/v1/cluster/finalize-upgrade')).status === 200)
   await first.ready()
   await checkHeld(t, first, token)
