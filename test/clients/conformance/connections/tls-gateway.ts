@@ -151,10 +151,10 @@ export class TlsGateway {
     const outgoing = this.#forward(incoming).on('error', () => socket.destroy())
     outgoing.on('response', (reply) => decline(reply.resume().statusCode))
     outgoing.on('upgrade', (_reply, upstream, first) => {
-      // Newer versions of Node.js throw if a pipeline ends in a closed stream.
-      if (socket.destroyed) return void upstream.destroy()
       socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\n\r\n')
       socket.write(first)
+      // A pipeline throws for a closed stream, and these writes close a socket whose client has left.
+      if (socket.destroyed) return void upstream.destroy()
       pipeline(socket, upstream, socket, () => {})
       watch(upstream)
     })
