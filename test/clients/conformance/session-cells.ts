@@ -81,7 +81,9 @@ export const sessionCells = {
       const later = cell.neighbor('later')
       later.start()
       await later.expectSettled('session_ended')
-      assert.equal(cell.link.gateway.callsTo('sessions').length, 1, 'a lost session is not reopened')
+      // A slow response causes a second attempt at the same opening.
+      const openings = new Set(cell.link.gateway.callsTo('sessions').map(({ body }) => body['requestId']))
+      assert.equal(openings.size, 1, 'a lost session is not reopened')
     },
   },
 
