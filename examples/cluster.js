@@ -10,7 +10,7 @@ import { pollUntil } from '../build/src/local/machine/polling.js'
 import { findFreeBase } from '../build/src/local/machine/ports.js'
 
 /**
- * @typedef {import('../build/src/local/attached-cluster.js').AttachedNode} AttachedNode
+ * @typedef {import('../src/local/attached-cluster.ts').AttachedNode} AttachedNode
  * @typedef {AttachedNode & { id: string, url: string, sentinelPort: number }} Node
  */
 
