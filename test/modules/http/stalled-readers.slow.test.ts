@@ -91,6 +91,8 @@ async function stallMultiplexed(t: Test, app: typeof member.app) {
   client.socket.pause()
   client.send(...times(60, (id) => ({ id, method: 'GET', path: '/v1/locks/crowded' })))
   await eventually(() => isStuck(served))
+  // Large reads take turns, so this one ends after the node has built or postponed all the others.
+  await get(app, '/v1/locks/crowded')
   return { client, served }
 }
 
