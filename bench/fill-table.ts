@@ -1,6 +1,6 @@
 // Fills a lock table over HTTP with day-long sessions and their locks, using many connections in parallel.
 import { randomUUID } from 'node:crypto'
-import { Transports } from '../src/client/calls/transport.ts'
+import { Transports } from '../src/client/connections/transport.ts'
 import { Connection } from './connection.ts'
 import type { Node } from './cluster.ts'
 import { seconds } from './acquire-release.ts'

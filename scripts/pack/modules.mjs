@@ -22,7 +22,7 @@ export async function compileModules(sources = allSources()) {
   const entryPoints = sources.filter((source) => source !== workerTextSource)
   const { outputFiles } = await build({ entryPoints, ...options })
   for (const { path, text } of outputFiles) update(path, withJavaScriptImports(text))
-  update(join(outdir, 'client/renewal/worker-text.js'), await bundleRenewalThread())
+  update(join(outdir, 'client/leases/renewal/worker-text.js'), await bundleRenewalThread())
 }
 
 /** Deletes the modules and declarations whose source is gone, so that they are not packed. */

@@ -4,16 +4,16 @@
 // 2. Scheduled runs in progress finish. The rest of the client stays usable, because they may need it.
 // 3. Pending calls are canceled, all other holders are told to stop, and the client waits for them (holder-wait.ts).
 // 4. The client closes its sessions, repeats unconfirmed releases, and ends its thread and connections.
-import type { Drain } from './jobs/drain.ts'
-import { RunningSchedule } from './jobs/schedule.ts'
-import type { ClientContext } from './locks/context.ts'
-import { graceOf, HolderWait } from './locks/holder-wait.ts'
-import type { Holders } from './locks/holder-wait.ts'
-import { awaitFromInside } from './locks/inside-close.ts'
-import { callingWork } from './locks/running-work.ts'
-import type { RunningWork } from './locks/running-work.ts'
-import { closed } from './shared/errors.ts'
-import type { CloseResult, Unconfirmed } from './shared/types.ts'
+import type { Drain } from './recipes/jobs/drain.ts'
+import { RunningSchedule } from './recipes/jobs/schedule.ts'
+import type { ClientContext } from './leases/context.ts'
+import { graceOf, HolderWait } from './leases/holder-wait.ts'
+import type { Holders } from './leases/holder-wait.ts'
+import { awaitFromInside } from './leases/inside-close.ts'
+import { callingWork } from './leases/running-work.ts'
+import type { RunningWork } from './leases/running-work.ts'
+import { closed } from './types/errors.ts'
+import type { CloseResult, Unconfirmed } from './types/locks.ts'
 
 interface Progress {
   readonly wait: HolderWait

@@ -5,17 +5,17 @@ import { context, createContextKey, metrics, ROOT_CONTEXT, SpanStatusCode, trace
 import type { Attributes, Histogram, MeterProvider, TracerProvider } from '@opentelemetry/api'
 import { endedByValues } from '../base/enums.ts'
 import { monotonicMs } from '../base/real-timers.ts'
-import { channels } from '../client/shared/channels.ts'
+import { channels } from '../client/runtime/channels.ts'
 import type {
   GrantMessage,
   LossMessage,
   ReleaseMessage,
   RequestMessage,
   TraceMessage,
-} from '../client/shared/channels.ts'
-import { isHoldfastError } from '../client/shared/errors.ts'
-import type { ErrorCode } from '../client/shared/errors.ts'
-import { warn } from '../client/shared/report.ts'
+} from '../client/runtime/channels.ts'
+import { isHoldfastError } from '../client/types/errors.ts'
+import type { ErrorCode } from '../client/types/errors.ts'
+import { warn } from '../client/runtime/report.ts'
 import { createInstruments, limitCardinality } from './instruments.ts'
 import type { Instruments } from './instruments.ts'
 

@@ -1,7 +1,7 @@
 // The server side of a test cluster: bootstraps the members, finds and replaces the leader, and calls the HTTP API to
 // look up or end a lock's grant.
 import type { Holder } from './held-leases.ts'
-import { Credentials, resolveCredentials } from '../client/shared/credentials.ts'
+import { Credentials, resolveCredentials } from '../client/settings/credentials.ts'
 import { exchangeInProcess } from './in-process-http.ts'
 import { asNodeId } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'

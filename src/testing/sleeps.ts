@@ -1,6 +1,6 @@
 // The pending calls of `TestCluster.sleep`. Each waits for a timer on the cluster's time, and ends early if its signal
 // aborts or the cluster stops.
-import { listenTo } from '../client/shared/stop-signal.ts'
+import { listenTo } from '../client/runtime/stop-signal.ts'
 import type { Time } from './time.ts'
 
 export interface SleepOptions {

@@ -59,7 +59,10 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
   client: { values: ['scheduling', 'tls/certificate-errors.ts'], types: ['api'] },
   // Commands that need the server load it with a dynamic import, so that the client package can leave it out.
   cli: {
-    values: ['client/internal.ts', 'client/shared', 'access', 'storage/backup-checksum.ts', 'guard/internal.ts'],
+    values: [
+      ...['client/internal.ts', 'client/settings', 'client/runtime', 'client/types'],
+      ...['access', 'storage/backup-checksum.ts', 'guard/internal.ts'],
+    ],
     types: ['api', 'tls/generate-certificates.ts', 'server/recover.ts', 'local/dev.ts'],
   },
   local: {
@@ -72,7 +75,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
     values: ['client', 'http', 'service', 'telemetry', 'node', 'storage', 'codec', 'lockfsm', 'raft', 'access'],
   },
   guard: {},
-  otel: { values: ['client/shared'] },
+  otel: { values: ['client/runtime', 'client/types'] },
   console: { types: ['api'] },
 }
 
@@ -94,7 +97,7 @@ const layers: Record<string, string[]> = {
   ],
   'src/service': ['core', 'auth', 'limits', 'workers', 'operations', 'redis'],
   'src/redis': ['protocol', 'scripts', 'commands'],
-  'src/client': ['shared', 'calls', 'renewal', 'locks', 'jobs', 'watching', 'partitions'],
+  'src/client': ['types', 'runtime', 'settings', 'connections', 'calls', 'leases', 'recipes'],
   'src/cli': ['output', 'common', 'supervise', 'commands'],
   'src/local': ['machine', 'cluster', 'script'],
   'test/search/sim': [

@@ -12,7 +12,7 @@ import {
   singleThreadEnvironment,
 } from '../../client/internal.ts'
 import type { ClientOptions, Environment, ReadOptions, Trouble } from '../../client/internal.ts'
-import { parseHeaderLines } from '../../client/shared/extra-headers.ts'
+import { parseHeaderLines } from '../../client/settings/extra-headers.ts'
 import type { ExitReason } from './exit-codes.ts'
 import { Failure, failureOf } from './failures.ts'
 import { withConnection } from './flags.ts'

@@ -1,7 +1,7 @@
 // Maps errors to CLI failures: an exit code, and one line that says what happened and what to do. The compiler checks
 // that every error code of the client has an entry.
-import { descriptionOf, isHoldfastError } from '../../client/shared/errors.ts'
-import type { ErrorCode, HoldfastError } from '../../client/shared/errors.ts'
+import { descriptionOf, isHoldfastError } from '../../client/types/errors.ts'
+import type { ErrorCode, HoldfastError } from '../../client/types/errors.ts'
 import { durationText } from '../output/durations.ts'
 import { ownerText } from '../output/lock-tables.ts'
 import { StdoutError } from '../output/output.ts'

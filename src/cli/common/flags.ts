@@ -2,9 +2,9 @@
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 import { parseDuration } from '../../base/durations.ts'
-import { securitySettingsOf } from '../../client/shared/default-scheme.ts'
-import { parseEndpointList } from '../../client/shared/endpoint-list.ts'
-import { isHoldfastError } from '../../client/shared/errors.ts'
+import { securitySettingsOf } from '../../client/settings/default-scheme.ts'
+import { parseEndpointList } from '../../client/settings/endpoint-list.ts'
+import { isHoldfastError } from '../../client/types/errors.ts'
 import { Failure } from './failures.ts'
 import { findLocalEndpoints } from './local-endpoints.ts'
 

@@ -11,7 +11,7 @@ import {
   shapeOf,
 } from '../../client/internal.ts'
 import type { ClusterStatus, Environment, Pause } from '../../client/internal.ts'
-import { isBehindGateway } from '../../client/shared/endpoint-list.ts'
+import { isBehindGateway } from '../../client/settings/endpoint-list.ts'
 import type { Cluster } from './connection.ts'
 import { Failure } from './failures.ts'
 import { probe } from './probe.ts'

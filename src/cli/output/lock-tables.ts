@@ -10,7 +10,7 @@ import type {
   Waiter,
 } from '../../client/internal.ts'
 import { describePause } from '../../base/pause-text.ts'
-import { callMaxMs, waitMaxMs } from '../../client/shared/options.ts'
+import { callMaxMs, waitMaxMs } from '../../client/settings/options.ts'
 import { durationText } from './durations.ts'
 import { cellMax, compareNames, printable, tableLines } from './table.ts'
 import type { Cell } from './table.ts'

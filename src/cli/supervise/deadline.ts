@@ -1,7 +1,7 @@
 // Decides, as a pure function, when to signal a supervised command: SIGTERM when only the grace period is left before
 // the lock's deadline, and SIGKILL at the deadline. After SIGTERM, a renewal does not give the command more time.
-import { elapsedMs } from '../../client/shared/clock.ts'
-import type { Instant } from '../../client/shared/clock.ts'
+import { elapsedMs } from '../../client/runtime/clock.ts'
+import type { Instant } from '../../client/runtime/clock.ts'
 
 /** A lock's deadline: at the instant `at`, the lock was guaranteed to be held for another `remainingMs`. */
 export interface Deadline {

@@ -1,8 +1,8 @@
 // Tells a rotated key that arrives late from a wrong key. `schedule` and `work` wait for the first, because an exit would
 // stop commands whose leases are still valid. They exit for the second, because a service manager sees only exit codes.
-import { elapsedMs } from '../../client/shared/clock.ts'
-import type { Time } from '../../client/shared/clock.ts'
-import { categoryOf, isHoldfastError } from '../../client/shared/errors.ts'
+import { elapsedMs } from '../../client/runtime/clock.ts'
+import type { Time } from '../../client/runtime/clock.ts'
+import { categoryOf, isHoldfastError } from '../../client/types/errors.ts'
 import { durationText } from '../output/durations.ts'
 
 /** Kubernetes can take more than a minute to update a mounted secret. */

@@ -1,6 +1,6 @@
 // The stages in which `schedule` and `work` stop. A scheduled run is left alone until it ends, a second signal arrives or
 // the time of `--drain` is up. Partitions have no drain, so their commands are interrupted at once.
-import type { Timer, Timers } from '../../client/shared/clock.ts'
+import type { Timer, Timers } from '../../client/runtime/clock.ts'
 import { durationText } from '../output/durations.ts'
 
 /**

@@ -2,7 +2,7 @@
 // Afterwards every signal is forwarded to the command. The handler never exits this process, which exits when its
 // command does.
 import { constants } from 'node:os'
-import { HoldfastError } from '../../client/shared/errors.ts'
+import { HoldfastError } from '../../client/types/errors.ts'
 
 export const terminationSignals: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT']
 export const forwardedSignals: readonly NodeJS.Signals[] = [...terminationSignals, 'SIGUSR1', 'SIGUSR2', 'SIGWINCH']

@@ -5,7 +5,7 @@
 //
 // `run` polls /proc for the command's processes, and the clock for a suspension of the machine. The watchdog polls only
 // while `run` is silent and after the command's exit, because a host may have a hundred idle watchdogs.
-import { elapsedMs, systemClock } from '../../client/shared/clock.ts'
+import { elapsedMs, systemClock } from '../../client/runtime/clock.ts'
 import { dueAction, remainingOf } from './deadline.ts'
 import type { Deadline } from './deadline.ts'
 import { ProcessTree, scanEveryMs, trackEveryMs, watchdogTitle } from './process-tree.ts'

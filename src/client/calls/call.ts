@@ -5,29 +5,29 @@
 // Every write names the cluster that the client uses, so a node of another cluster does not execute it. If the client
 // switches to a new cluster, the call is retried there, unless it is about a grant or session of the previous one.
 import { attemptMaxMs } from '../../base/timeouts.ts'
-import { backoffMs } from '../shared/backoff.ts'
-import { elapsedMs, leftMs } from '../shared/clock.ts'
-import type { Instant } from '../shared/clock.ts'
+import { backoffMs } from '../runtime/backoff.ts'
+import { elapsedMs, leftMs } from '../runtime/clock.ts'
+import type { Instant } from '../runtime/clock.ts'
 import { Denials } from './denials.ts'
-import { ExchangeError, reportsDenial, reportsWrongCluster, UnconfirmedDenialError } from './exchange.ts'
-import { isByteStream } from './byte-stream.ts'
-import type { Endpoints, Route } from './endpoints.ts'
-import { aborted, HoldfastError } from '../shared/errors.ts'
-import type { CommonDetails } from '../shared/errors.ts'
-import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
+import { ExchangeError, reportsDenial, reportsWrongCluster, UnconfirmedDenialError } from '../connections/exchange.ts'
+import { isByteStream } from '../connections/byte-stream.ts'
+import type { Endpoints, Route } from './router.ts'
+import { aborted, HoldfastError } from '../types/errors.ts'
+import type { CommonDetails } from '../types/errors.ts'
+import type { ExchangeRequest, ExchangeResponse } from '../connections/exchange.ts'
 import { findNameMismatch } from './name-check.ts'
 import type { Platform } from './platform.ts'
-import { sleep } from '../shared/stop-signal.ts'
-import type { Check } from './shapes.ts'
-import type { StopSignal } from '../shared/stop-signal.ts'
-import type { MonitoredExchange, NodeMonitor } from './node-monitor.ts'
-import type { OutageReporter } from './outage-reporter.ts'
+import { sleep } from '../runtime/stop-signal.ts'
+import type { Check } from '../types/shapes.ts'
+import type { StopSignal } from '../runtime/stop-signal.ts'
+import type { MonitoredExchange, NodeMonitor } from './node-prober.ts'
+import type { OutageReporter } from './monitor.ts'
 import { parseRejection } from './responses.ts'
 import type { ErrorResponse } from './responses.ts'
 
 /**
  * The timeout of an attempt at the leader, which responds without forwarding. Electing a new one takes about as long.
- * node-monitor.ts compares this failure detector with the other two.
+ * node-prober.ts compares this failure detector with the other two.
  */
 const leaderMaxMs = 1000
 /**

@@ -1,7 +1,7 @@
 // Decides when a denial ends a call. A node with an old access file denies a key or a permission that the others
 // accept, so the call first asks other endpoints. It stops once most endpoints have denied it, and therefore does not
 // search for a node that still accepts a revoked key.
-import type { HoldfastError } from '../shared/errors.ts'
+import type { HoldfastError } from '../types/errors.ts'
 
 /** The denials of one call since a node last accepted it. */
 export class Denials {

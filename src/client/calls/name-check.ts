@@ -1,7 +1,7 @@
 // Checks that a response is about the lock, job or group in the request's path. A gateway that encodes the path again
 // makes the node act on another name, whose grant does not exclude the holder of the requested one.
-import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
-import { isRecord } from './shapes.ts'
+import { HoldfastError, isHoldfastError } from '../types/errors.ts'
+import { isRecord } from '../types/shapes.ts'
 
 const namedPath = /^\/v1\/(locks|jobs|partitions)\/([^/?]+)/
 const multiLockPaths: ReadonlySet<string> = new Set(['/v1/locks/acquire', '/v1/locks/release'])

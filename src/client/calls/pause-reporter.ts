@@ -1,7 +1,7 @@
 // Tells the application through `onTrouble` that a call is waiting because an operator has paused its lock.
 import { describePause } from '../../base/pause-text.ts'
-import type { Pause } from '../shared/status-types.ts'
-import type { Trouble } from '../shared/types.ts'
+import type { Pause } from '../types/status.ts'
+import type { Trouble } from '../types/locks.ts'
 
 /** A cluster has no more pauses than this at a time. */
 const rememberedMax = 256

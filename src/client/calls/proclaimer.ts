@@ -1,11 +1,11 @@
 // Sends one holder's metadata updates in order. Each update has a higher revision than all earlier ones, including
 // those with an unknown outcome, so a delayed update cannot overwrite a newer one (H59).
-import { elapsedMs } from '../shared/clock.ts'
-import type { Time } from '../shared/clock.ts'
-import { aborted, HoldfastError, isHoldfastError } from '../shared/errors.ts'
-import { checkMetadata } from '../shared/options.ts'
-import { listenTo } from '../shared/stop-signal.ts'
-import type { CallOptions } from '../shared/types.ts'
+import { elapsedMs } from '../runtime/clock.ts'
+import type { Time } from '../runtime/clock.ts'
+import { aborted, HoldfastError, isHoldfastError } from '../types/errors.ts'
+import { checkMetadata } from '../settings/options.ts'
+import { listenTo } from '../runtime/stop-signal.ts'
+import type { CallOptions } from '../types/locks.ts'
 
 export interface Proclamation extends CallOptions {
   readonly metadata: Readonly<Record<string, unknown>>

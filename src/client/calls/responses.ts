@@ -2,13 +2,13 @@
 // uses are checked.
 import type { ErrorCode as ApiErrorCode } from '../../api/errors.ts'
 import { escapeControls } from '../../base/printable-json.ts'
-import { errorRowOf } from '../shared/error-table.ts'
-import type { RetryClass } from '../shared/error-table.ts'
-import { HoldfastError } from '../shared/errors.ts'
+import { errorRowOf } from '../types/error-table.ts'
+import type { RetryClass } from '../types/error-table.ts'
+import { HoldfastError } from '../types/errors.ts'
 import type { EndedBy, Mode, RunState, TakenReason, WaitsFor, WithheldBy } from '../../base/enums.ts'
-import type { CommonDetails } from '../shared/errors.ts'
-import type { Holder, Pause, RunInfo } from '../shared/status-types.ts'
-import type { ExchangeResponse } from './exchange.ts'
+import type { CommonDetails } from '../types/errors.ts'
+import type { Holder, Pause, RunInfo } from '../types/status.ts'
+import type { ExchangeResponse } from '../connections/exchange.ts'
 import {
   acceptingApiType,
   enumOf,
@@ -20,10 +20,10 @@ import {
   orAbsent,
   orNull,
   shapeOf,
-} from './shapes.ts'
+} from '../types/shapes.ts'
 import type { Static } from 'typebox'
 import type * as api from '../../api/index.ts'
-import type { Check, Checked } from './shapes.ts'
+import type { Check, Checked } from '../types/shapes.ts'
 
 const permits = { permits: orAbsent(isCount), limit: orAbsent(isCount) }
 const attempt = { run: orAbsent(isString), attempt: orAbsent(isCount) }

@@ -1,5 +1,5 @@
 import { errorCodes } from '../../../src/api/errors.ts'
-import { HoldfastError } from '../../../src/client/shared/errors.ts'
+import { HoldfastError } from '../../../src/client/types/errors.ts'
 import { exitCodes } from '../../../src/cli/common/exit-codes.ts'
 import { Failure, failureAsJson, failureOf } from '../../../src/cli/common/failures.ts'
 import t from 'tap'

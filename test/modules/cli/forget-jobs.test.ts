@@ -3,7 +3,7 @@ import t from 'tap'
 import { forgetJobs } from '../../../src/cli/commands/forget-jobs.ts'
 import type { ForgetFlags } from '../../../src/cli/commands/forget-jobs.ts'
 import { Cluster } from '../../../src/cli/common/connection.ts'
-import { HoldfastError } from '../../../src/client/shared/errors.ts'
+import { HoldfastError } from '../../../src/client/types/errors.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
 import { callCluster } from '../../support/processes/http-client.ts'
 

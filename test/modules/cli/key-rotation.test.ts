@@ -1,8 +1,8 @@
 // Tests how long `schedule` and `work` wait for a valid key, on virtual time.
 import t from 'tap'
 import { KeyRotation } from '../../../src/cli/supervise/key-rotation.ts'
-import { HoldfastError } from '../../../src/client/shared/errors.ts'
-import type { ErrorCode } from '../../../src/client/shared/errors.ts'
+import { HoldfastError } from '../../../src/client/types/errors.ts'
+import type { ErrorCode } from '../../../src/client/types/errors.ts'
 import { VirtualEnvironment } from '../../support/client/virtual-environment.ts'
 
 /** `errorAt` gives the result of a probe at each time. Two calls report the rejection one second after the start. */

@@ -9,7 +9,7 @@ import { clientDependencies, copyClient } from './deployed.ts'
 
 t.test('the client imports no package but croner, and no code of the server', async (t) => {
   const { metafile } = buildSync({
-    entryPoints: ['client/index.js', 'client/renewal/renewal-program.js'],
+    entryPoints: ['client/index.js', 'client/leases/renewal/renewal-program.js'],
     absWorkingDir: built('src'),
     ...{ bundle: true, packages: 'external', platform: 'node', format: 'esm', outdir: '.' },
     ...{ write: false, allowOverwrite: true, metafile: true },
@@ -27,11 +27,11 @@ t.test('the constructor throws if the code of the renewal thread is missing', as
   const bundled = t.testdir()
   copyClient(bundled)
   writeFileSync(join(bundled, 'package.json'), '{"type":"module"}')
-  writeFileSync(join(bundled, 'client/renewal/worker-text.js'), 'export const workerText = null')
+  writeFileSync(join(bundled, 'client/leases/renewal/worker-text.js'), 'export const workerText = null')
   const options = { endpoints: ['http://127.0.0.1:1'] }
   const { LockClient } = await import(join(bundled, 'client/index.js'))
   await new LockClient(options).close()
-  rmSync(join(bundled, 'client/renewal/renewal-program.js'))
+  rmSync(join(bundled, 'client/leases/renewal/renewal-program.js'))
   t.throws(() => new LockClient(options), { message: /tell your bundler/ })
 })
 

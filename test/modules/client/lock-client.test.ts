@@ -1,7 +1,7 @@
 import t from 'tap'
 import { inspect } from 'node:util'
-import { HoldfastError, isHoldfastError } from '../../../src/client/shared/errors.ts'
-import { ExchangeError } from '../../../src/client/calls/exchange.ts'
+import { HoldfastError, isHoldfastError } from '../../../src/client/types/errors.ts'
+import { ExchangeError } from '../../../src/client/connections/exchange.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import { gate, lost, startWorld } from '../../support/client/client-world.ts'
 

@@ -4,7 +4,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { processEnvironment } from '../../../src/client/environment.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
-import { sameThreadLeaseManager } from '../../../src/client/renewal/same-thread-renewal.ts'
+import { sameThreadLeaseManager } from '../../../src/client/leases/renewal/same-thread-renewal.ts'
 import { startReplacedCluster } from '../../support/client/replaced-cluster.ts'
 import { eventually, get } from '../../support/http/calling.ts'
 

@@ -1,7 +1,7 @@
 // Tests what a deployment with a changed schedule executes, skips and says.
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { createStoredParser } from '../../../src/client/jobs/timetable.ts'
+import { createStoredParser } from '../../../src/client/recipes/jobs/timetable.ts'
 import { jobCheckMs } from '../../../src/scheduling/jobs/decision.ts'
 import type { Plan } from '../../../src/scheduling/jobs/plan.ts'
 import { runNameOf } from '../../../src/scheduling/jobs/timetable.ts'

@@ -8,7 +8,7 @@ import { runsNamedMax } from '../../../src/scheduling/jobs/gaps.ts'
 import type { History } from '../../../src/scheduling/jobs/history.ts'
 import type { Plan } from '../../../src/scheduling/jobs/plan.ts'
 import { runNameOf } from '../../../src/scheduling/jobs/timetable.ts'
-import type { RunInfo } from '../../../src/client/shared/status-types.ts'
+import type { RunInfo } from '../../../src/client/types/status.ts'
 import { fc } from '../../support/fast-check.ts'
 
 const periodMs = 600_000

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { ScheduleExpression } from '../../../src/base/schedule-expression.ts'
-import { createStoredParser } from '../../../src/client/jobs/timetable.ts'
+import { createStoredParser } from '../../../src/client/recipes/jobs/timetable.ts'
 import { announceSchedule } from '../../../src/lockfsm/rules/schedules.ts'
 import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'

@@ -66,8 +66,9 @@ t.test('a mutant reaches the bundles and the other clients, and only in the copy
 })
 
 t.test('a mutant reaches the code that the renewal thread runs', async (t) => {
-  const isMutated = () => readFileSync(join(copy.root, 'build/src/client/renewal/worker-text.js')).includes('mutated')
-  copy.apply([{ file: 'src/client/renewal/renewal-program.ts', find: "'began'", put: "'mutated'" }])
+  const isMutated = () =>
+    readFileSync(join(copy.root, 'build/src/client/leases/renewal/worker-text.js')).includes('mutated')
+  copy.apply([{ file: 'src/client/leases/renewal/renewal-program.ts', find: "'began'", put: "'mutated'" }])
   await copy.prepare(file)
   t.ok(isMutated())
   copy.apply([])

@@ -2,15 +2,20 @@
 // server, and a test can observe, delay or fail each one. Leases are not renewed; the test decides when one is lost.
 // The clients use a virtual clock, so that short timeouts do not depend on the machine's load.
 import type { Test } from 'tap'
-import { elapsedMs } from '../../../src/client/shared/clock.ts'
-import type { Clock } from '../../../src/client/shared/clock.ts'
-import { HoldfastError } from '../../../src/client/shared/errors.ts'
-import { ExchangeError, clientApiVersion } from '../../../src/client/calls/exchange.ts'
-import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
-import type { LeaseManager, LeaseHandle, RenewalOptions, Lease } from '../../../src/client/renewal/lease-manager.ts'
+import { elapsedMs } from '../../../src/client/runtime/clock.ts'
+import type { Clock } from '../../../src/client/runtime/clock.ts'
+import { HoldfastError } from '../../../src/client/types/errors.ts'
+import { ExchangeError, clientApiVersion } from '../../../src/client/connections/exchange.ts'
+import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/connections/exchange.ts'
+import type {
+  LeaseManager,
+  LeaseHandle,
+  RenewalOptions,
+  Lease,
+} from '../../../src/client/leases/renewal/lease-manager.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
-import type { Environment } from '../../../src/client/locks/context.ts'
-import type { ClientOptions } from '../../../src/client/shared/types.ts'
+import type { Environment } from '../../../src/client/leases/context.ts'
+import type { ClientOptions } from '../../../src/client/types/locks.ts'
 import { ask, eventually, get } from '../http/calling.ts'
 import { startOneMember } from '../http/one-member.ts'
 import type { OneMember } from '../http/one-member.ts'

@@ -2,7 +2,7 @@
 // of those clients keep working.
 import { once } from 'node:events'
 import type { Test } from 'tap'
-import { ByteStream } from '../../../src/client/calls/byte-stream.ts'
+import { ByteStream } from '../../../src/client/connections/byte-stream.ts'
 import { Operations } from '../../../src/client/calls/operations.ts'
 import type { LockClient } from '../../../src/client/index.ts'
 

@@ -1,10 +1,10 @@
 // A client environment with virtual time and scripted responses. Time stands still while any work can proceed, and then
 // jumps to the next timer, so a wait of minutes takes no real time.
-import { ExchangeError } from '../../../src/client/calls/exchange.ts'
-import type { ExchangeResponse, ExchangeFailure, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
-import type { LeaseManager } from '../../../src/client/renewal/lease-manager.ts'
-import type { Environment } from '../../../src/client/locks/context.ts'
-import type { Timer } from '../../../src/client/shared/clock.ts'
+import { ExchangeError } from '../../../src/client/connections/exchange.ts'
+import type { ExchangeResponse, ExchangeFailure, ExchangeRequest } from '../../../src/client/connections/exchange.ts'
+import type { LeaseManager } from '../../../src/client/leases/renewal/lease-manager.ts'
+import type { Environment } from '../../../src/client/leases/context.ts'
+import type { Timer } from '../../../src/client/runtime/clock.ts'
 
 /** What happens to an exchange `afterMs` (default 1) after it was sent. */
 export type ScriptedResult =

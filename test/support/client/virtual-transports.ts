@@ -1,9 +1,9 @@
 // The client's transports with real sockets and virtual timers. No timeout fires until the test lets time pass, so a stall
 // of the machine cannot overtake a response.
 import type { Test } from 'tap'
-import { Addresses, systemConnector } from '../../../src/client/calls/connections.ts'
-import { Transports } from '../../../src/client/calls/transport.ts'
-import type { Credentials } from '../../../src/client/shared/credentials.ts'
+import { Addresses, systemConnector } from '../../../src/client/connections/endpoint.ts'
+import { Transports } from '../../../src/client/connections/transport.ts'
+import type { Credentials } from '../../../src/client/settings/credentials.ts'
 import { VirtualEnvironment } from './virtual-environment.ts'
 
 export function startTransports(t: Test, credentials?: Credentials) {

@@ -1,9 +1,9 @@
 import t from 'tap'
-import { ExchangeError } from '../../../../src/client/calls/exchange.ts'
+import { ExchangeError } from '../../../../src/client/connections/exchange.ts'
 import { Operations } from '../../../../src/client/calls/operations.ts'
-import { resolveOptions } from '../../../../src/client/shared/options.ts'
-import type { QueuePosition } from '../../../../src/client/shared/status-types.ts'
-import type { ClientOptions } from '../../../../src/client/shared/types.ts'
+import { resolveOptions } from '../../../../src/client/settings/options.ts'
+import type { QueuePosition } from '../../../../src/client/types/status.ts'
+import type { ClientOptions } from '../../../../src/client/types/locks.ts'
 import { granted, problem, stillWaiting, VirtualEnvironment } from '../../../support/client/virtual-environment.ts'
 import type { ScriptedResult, SentRequest } from '../../../support/client/virtual-environment.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { HoldfastError } from '../../../../src/client/shared/errors.ts'
+import { HoldfastError } from '../../../../src/client/types/errors.ts'
 import { problem } from '../../../support/client/virtual-environment.ts'
 import type { ScriptedResult } from '../../../support/client/virtual-environment.ts'
 import { a, endpointsTried, b, c, endpoints, heldGrant, released, start } from './scripted-endpoints.ts'

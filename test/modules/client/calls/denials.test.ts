@@ -1,6 +1,6 @@
 // Tests that one node with an old access file does not fail a call, and that a revoked key is still denied at once.
 import t from 'tap'
-import { UnconfirmedDenialError } from '../../../../src/client/calls/exchange.ts'
+import { UnconfirmedDenialError } from '../../../../src/client/connections/exchange.ts'
 import { problem } from '../../../support/client/virtual-environment.ts'
 import { a, b, c, endpointsTried, heldGrant, released, start } from './scripted-endpoints.ts'
 

@@ -1,7 +1,7 @@
 // Tests waits that are longer than one request allows, for which the client opens a dedicated session.
 import t from 'tap'
 import { setTimeout as wait } from 'node:timers/promises'
-import { ExchangeError } from '../../../../src/client/calls/exchange.ts'
+import { ExchangeError } from '../../../../src/client/connections/exchange.ts'
 import { eventually } from '../../../support/http/calling.ts'
 import { gate, startWorld } from '../../../support/client/client-world.ts'
 

@@ -1,6 +1,6 @@
 // Tests how a client learns the addresses of the cluster's members, and when it uses them.
 import t from 'tap'
-import type { ClientOptions } from '../../../../src/client/shared/types.ts'
+import type { ClientOptions } from '../../../../src/client/types/locks.ts'
 import type { ScriptedResult } from '../../../support/client/virtual-environment.ts'
 import { a, b, c, heldGrant, released, start } from './scripted-endpoints.ts'
 

@@ -1,7 +1,7 @@
 // Sets up `Operations` in virtual time, with three endpoints whose responses the test scripts.
 import { Operations } from '../../../../src/client/calls/operations.ts'
-import { resolveOptions } from '../../../../src/client/shared/options.ts'
-import type { ClientOptions } from '../../../../src/client/shared/types.ts'
+import { resolveOptions } from '../../../../src/client/settings/options.ts'
+import type { ClientOptions } from '../../../../src/client/types/locks.ts'
 import { VirtualEnvironment } from '../../../support/client/virtual-environment.ts'
 import type { ScriptedResult, SentRequest } from '../../../support/client/virtual-environment.ts'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { setTimeout } from 'node:timers/promises'
 import type { LockClient } from '../../../../src/client/index.ts'
-import { createLiveController } from '../../../../src/client/shared/live-signal.ts'
+import { createLiveController } from '../../../../src/client/leases/live-signal.ts'
 import { TestCluster } from '../../../../src/testing/index.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })

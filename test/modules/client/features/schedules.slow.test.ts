@@ -3,7 +3,7 @@ import t from 'tap'
 import { Operations } from '../../../../src/client/calls/operations.ts'
 import { HoldfastError } from '../../../../src/client/index.ts'
 import type { ScheduledWork } from '../../../../src/client/index.ts'
-import { RunningSchedule } from '../../../../src/client/jobs/schedule.ts'
+import { RunningSchedule } from '../../../../src/client/recipes/jobs/schedule.ts'
 import { TestCluster } from '../../../../src/testing/index.ts'
 import { jobFixture, missedIn, slowWork, untilAborted } from './job-fixture.ts'
 

@@ -1,6 +1,6 @@
 // Tests the two calls for schedulers and partition workers one at a time. test/search/sim/workers has their histories.
 import t from 'tap'
-import { timetableOf } from '../../../../src/client/jobs/timetable.ts'
+import { timetableOf } from '../../../../src/client/recipes/jobs/timetable.ts'
 import { oldestServedVersion } from '../../../../src/lockfsm/state/version.ts'
 import { memberLockOf } from '../../../../src/base/partition-groups.ts'
 import { findRoute } from '../../../../src/http/mux/router.ts'

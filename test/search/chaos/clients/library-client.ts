@@ -2,7 +2,7 @@
 // signal had definitely not fired. It does not call the library while holding a lock, because any call checks the clock
 // and could fire the signal itself.
 import { setTimeout as pause } from 'node:timers/promises'
-import type { ExchangeRequest } from '../../../../src/client/calls/exchange.ts'
+import type { ExchangeRequest } from '../../../../src/client/connections/exchange.ts'
 import { processEnvironment } from '../../../../src/client/environment.ts'
 import { isHoldfastError, LockClient } from '../../../../src/client/index.ts'
 import type { Lock, Session } from '../../../../src/client/index.ts'

@@ -1,9 +1,9 @@
 // Safety checks of the multiplexed-connection simulation. They compare the locks that clients believe they hold with
 // each other and with the nodes' lock tables (S1, S2, S5), and each response with its request.
-import type { ExchangeResponse, ExchangeRequest } from '../../../../src/client/calls/exchange.ts'
+import type { ExchangeResponse, ExchangeRequest } from '../../../../src/client/connections/exchange.ts'
 import { assert } from '../../../../src/base/assert.ts'
-import { isRevocation } from '../../../../src/client/shared/errors.ts'
-import type { ClientLock, Lock, OnLost } from '../../../../src/client/shared/types.ts'
+import { isRevocation } from '../../../../src/client/types/errors.ts'
+import type { ClientLock, Lock, OnLost } from '../../../../src/client/types/locks.ts'
 import { asLockName, asSessionId } from '../../../../src/base/ids.ts'
 import type { LockState } from '../../../../src/lockfsm/state/state.ts'
 import { viewLock } from '../../../../src/lockfsm/views/queries.ts'

@@ -1,18 +1,18 @@
 // A simulated client process with two event loops on one clock. The user's thread runs the client and its lease manager,
 // and the renewal thread runs the renewer. Either loop may be blocked, or both stopped. The machine may be suspended, which
 // stops its monotonic clock but not its boot-time clock.
-import { RenewingLeaseManager } from '../../../../src/client/renewal/lease-manager.ts'
+import { RenewingLeaseManager } from '../../../../src/client/leases/renewal/lease-manager.ts'
 import type {
   LeaseManager,
   LinkEvents,
   RenewalOptions,
   RenewerLink,
-} from '../../../../src/client/renewal/lease-manager.ts'
-import type { FromRenewer, ToRenewer } from '../../../../src/client/renewal/messages.ts'
-import { Renewer } from '../../../../src/client/renewal/renewer.ts'
-import type { RenewerDeps } from '../../../../src/client/renewal/renewer.ts'
-import { suspensionCheckMs } from '../../../../src/client/shared/clock.ts'
-import type { Clock } from '../../../../src/client/shared/clock.ts'
+} from '../../../../src/client/leases/renewal/lease-manager.ts'
+import type { FromRenewer, ToRenewer } from '../../../../src/client/leases/renewal/messages.ts'
+import { Renewer } from '../../../../src/client/leases/renewal/renewer.ts'
+import type { RenewerDeps } from '../../../../src/client/leases/renewal/renewer.ts'
+import { suspensionCheckMs } from '../../../../src/client/runtime/clock.ts'
+import type { Clock } from '../../../../src/client/runtime/clock.ts'
 import type { Time } from '../../../../src/testing/time.ts'
 import { MachineClock, VirtualProcess } from './simulated-process.ts'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { asLockName } from '../../../../src/base/ids.ts'
-import type { OnLost } from '../../../../src/client/shared/types.ts'
+import type { OnLost } from '../../../../src/client/types/locks.ts'
 import { viewLock } from '../../../../src/lockfsm/views/queries.ts'
 import { createSeededRandom } from '../../../../src/testing/random.ts'
 import { VirtualTime } from '../../../../src/testing/virtual-time.ts'

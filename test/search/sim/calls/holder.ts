@@ -1,15 +1,9 @@
 // What the callers in methods.ts have in common: random options for their calls, and work that holds locks for a random time and
 // tells the checks what it believes. The work does not react to the loss of a lock.
 import { assert } from '../../../../src/base/assert.ts'
-import { ExchangeError } from '../../../../src/client/calls/exchange.ts'
-import { isHoldfastError } from '../../../../src/client/shared/errors.ts'
-import type {
-  AcquireOptions,
-  ClientLock,
-  Lock,
-  LockSession,
-  ShareOptions,
-} from '../../../../src/client/shared/types.ts'
+import { ExchangeError } from '../../../../src/client/connections/exchange.ts'
+import { isHoldfastError } from '../../../../src/client/types/errors.ts'
+import type { AcquireOptions, ClientLock, Lock, LockSession, ShareOptions } from '../../../../src/client/types/locks.ts'
 import type { Random } from '../../../support/random.ts'
 import type { Handle, HolderChecks } from './checks.ts'
 import type { ClientProgram } from './client-program.ts'

@@ -1,8 +1,8 @@
 // Holds back single responses, so that they overtake each other and arrive around the deadlines that depend on them. A stalled
 // connection cannot do that, because it delays all its responses and keeps their order.
-import { ExchangeError } from '../../../../src/client/calls/exchange.ts'
-import type { ExchangeRequest, ExchangeResponse } from '../../../../src/client/calls/exchange.ts'
-import { listenTo } from '../../../../src/client/shared/stop-signal.ts'
+import { ExchangeError } from '../../../../src/client/connections/exchange.ts'
+import type { ExchangeRequest, ExchangeResponse } from '../../../../src/client/connections/exchange.ts'
+import { listenTo } from '../../../../src/client/runtime/stop-signal.ts'
 import type { Random } from '../../../support/random.ts'
 import type { VirtualProcess } from './simulated-process.ts'
 

@@ -1,7 +1,7 @@
 // A caller for every public method of the client and of a session through which a program can hold a lock. A new method does not
 // compile until it has a caller here, or is listed as holding nothing.
 import type { LockClient } from '../../../../src/client/lock-client.ts'
-import type { LockSession } from '../../../../src/client/shared/types.ts'
+import type { LockSession } from '../../../../src/client/types/locks.ts'
 import type { Holder } from './holder.ts'
 
 type Reading = 'runs' | 'inspect' | 'listLocks' | 'listPauses' | 'leader' | 'observe' | 'watch'

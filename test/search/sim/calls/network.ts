@@ -1,14 +1,14 @@
 // The simulated network between clients and nodes. A client's pool opens its connections here. They may pass
 // through a proxy that does not support the upgrade to a multiplexed connection.
-import { Addresses } from '../../../../src/client/calls/connections.ts'
-import type { TransportDeps } from '../../../../src/client/calls/transport.ts'
+import { Addresses } from '../../../../src/client/connections/endpoint.ts'
+import type { TransportDeps } from '../../../../src/client/connections/transport.ts'
 import type { Member } from '../../../../src/testing/member.ts'
 import type { Random } from '../../../support/random.ts'
 import type { CallsEvents } from './rare-events.ts'
 import type { VirtualProcess } from './simulated-process.ts'
 import type { ProxyBehavior, SimSocket, StreamOptions } from './connection.ts'
 import { SimConnection } from './connection.ts'
-import { Credentials } from '../../../../src/client/shared/credentials.ts'
+import { Credentials } from '../../../../src/client/settings/credentials.ts'
 import { HarnessError } from '../../../support/harness-error.ts'
 
 export interface Host {

@@ -1,5 +1,5 @@
 // Draws the parameters of one multiplexed-connection simulation from its seed.
-import type { OnLost } from '../../../../src/client/shared/types.ts'
+import type { OnLost } from '../../../../src/client/types/locks.ts'
 import type { Random } from '../../../support/random.ts'
 import { callsFaultKinds, leaseFaultKinds } from './faults.ts'
 import type { CallsFault } from './faults.ts'

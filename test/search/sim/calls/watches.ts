@@ -2,7 +2,7 @@
 // events of the log, and at each ID it must know exactly the holders and waiters.
 import { assert } from '../../../../src/base/assert.ts'
 import type { LockClient } from '../../../../src/client/lock-client.ts'
-import type { WatchEvent, WatchTarget } from '../../../../src/client/shared/event-types.ts'
+import type { WatchEvent, WatchTarget } from '../../../../src/client/types/events.ts'
 import type { Replica } from '../../../../src/node/replica.ts'
 import type { Holder } from './holder.ts'
 

@@ -1,5 +1,5 @@
 // The network between a thin client and the nodes, which can lose, delay and duplicate calls.
-import type { ExchangeResponse } from '../../../../src/client/calls/exchange.ts'
+import type { ExchangeResponse } from '../../../../src/client/connections/exchange.ts'
 import type { SlowCluster } from '../liveness/cluster.ts'
 
 export interface SentCall {

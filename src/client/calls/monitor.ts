@@ -1,0 +1,93 @@
+// Reports to `onTrouble` that no endpoint is responding, long before any call times out, and that the outage has ended.
+//
+// The start needs no timer, because a failing call makes an attempt every few seconds. But no call may show the end: the
+// last one may have failed, or may be a long poll that gets no response for a minute. After it has reported an outage,
+// the reporter therefore probes the nodes itself.
+import { elapsedMs } from '../runtime/clock.ts'
+import type { Instant, Timer } from '../runtime/clock.ts'
+import type { StopSignal } from '../runtime/stop-signal.ts'
+import type { Trouble } from '../types/locks.ts'
+import type { Endpoints } from './router.ts'
+import { ExchangeError } from '../connections/exchange.ts'
+import { backgroundTimersOf } from './platform.ts'
+import type { Platform } from './platform.ts'
+import { isRecord } from '../types/shapes.ts'
+
+const reportAfterMs = 3000
+/** The pause between probes. It exceeds the backoff of a call, so the reporter sends nothing while a call is failing. */
+const probeIntervalMs = 1500
+const probeTimeoutMs = 2000
+
+export interface OutageReporterDeps {
+  readonly environment: Platform
+  readonly endpoints: Pick<Endpoints, 'origins' | 'cluster'>
+  /** Aborts when the client has closed. */
+  readonly closed: StopSignal
+  readonly report: (trouble: Trouble) => void
+}
+
+export class OutageReporter {
+  readonly #deps: OutageReporterDeps
+  #failingSince: Instant | null = null
+  #wasReported = false
+  #nextProbe: Timer | null = null
+  #probeCount = 0
+
+  constructor(deps: OutageReporterDeps) {
+    this.#deps = deps
+  }
+
+  /** Records that a node served a request. */
+  recordSuccess(): void {
+    this.#failingSince = null
+    if (!this.#wasReported) return
+    this.#wasReported = false
+    this.#nextProbe?.cancel()
+    this.#deps.report({ kind: 'recovered', message: 'the cluster is responding again' })
+  }
+
+  /** Records a failed attempt. `why` names the endpoint and the failure. */
+  recordFailure(why: string): void {
+    const now = this.#deps.environment.clock.now()
+    this.#failingSince ??= now
+    if (elapsedMs({ from: this.#failingSince, to: now }) < reportAfterMs) return
+    this.#scheduleProbe()
+    if (this.#wasReported) return
+    this.#wasReported = true
+    this.#deps.report({
+      kind: 'unreachable',
+      message: `no node of the cluster has been available for ${reportAfterMs} ms: ${why}`,
+    })
+  }
+
+  /** The timer keeps neither the process alive, nor a forgotten client in memory. */
+  #scheduleProbe(): void {
+    const self = new WeakRef(this)
+    this.#nextProbe?.cancel()
+    this.#nextProbe = backgroundTimersOf(this.#deps.environment).setTimer(probeIntervalMs, () => {
+      const reporter = self.deref()
+      if (reporter !== undefined) void reporter.#probe()
+    })
+  }
+
+  async #probe(): Promise<void> {
+    const { endpoints, closed } = this.#deps
+    const endpoint = endpoints.origins[this.#probeCount++ % endpoints.origins.length]
+    if (closed.aborted || endpoint === undefined) return
+    if (await this.#isReady(endpoint)) this.recordSuccess()
+    else if (this.#wasReported && !closed.aborted) this.#scheduleProbe()
+  }
+
+  async #isReady(endpoint: string): Promise<boolean> {
+    const { environment, endpoints, closed: signal } = this.#deps
+    try {
+      const request = { endpoint, method: 'GET', path: '/readyz', timeoutMs: probeTimeoutMs, signal } as const
+      const { body, cluster } = await environment.exchange(request)
+      const isForeign = cluster !== null && endpoints.cluster !== null && cluster !== endpoints.cluster
+      return isRecord(body) && body['ready'] === true && !isForeign
+    } catch (error) {
+      if (!(error instanceof ExchangeError)) throw error
+      return false
+    }
+  }
+}

@@ -1,0 +1,121 @@
+// The events that the client publishes on `node:diagnostics_channel`, for tracers and metrics. The names of the channels
+// and the fields of their messages are public (docs/reference/instrumentation.md). Without a subscriber, each function
+// here costs one check.
+import { channel, tracingChannel } from 'node:diagnostics_channel'
+import type { TracingChannel } from 'node:diagnostics_channel'
+import type { Mode } from '../../base/enums.ts'
+import { monotonicMs } from '../../base/real-timers.ts'
+import type { HoldfastError } from '../types/errors.ts'
+import type { HeldRun } from '../types/status.ts'
+
+/** The fields that the messages of all tracing channels have. */
+export interface TraceMessage {
+  /** A subscriber of `start` may add a function that calls `run` once and passes on its result, to set a tracer's context. */
+  readonly wrappers: (<Result>(run: () => Promise<Result>) => Promise<Result>)[]
+  /** The reason why the operation failed. It is set from the `error` event on. */
+  readonly error?: unknown
+}
+
+/** The message of the tracing channel `holdfast:acquire`, which covers the wait for a lock. */
+export interface AcquireMessage extends TraceMessage {
+  /** The name of the lock, or the names of a multi-lock. */
+  readonly locks: readonly string[]
+}
+
+/** The message of the tracing channel `holdfast:work`, which covers the work under a lock and the release. */
+export interface WorkMessage extends TraceMessage {
+  /** The name of the lock, or the names of a multi-lock. */
+  readonly locks: readonly string[]
+  /** The fencing token of each lock. */
+  readonly tokens: readonly number[]
+}
+
+/** The message of the tracing channel `holdfast:job`, which covers one attempt of `once` or `schedule`. */
+export interface JobMessage extends TraceMessage {
+  readonly job: string
+  readonly token: number
+  readonly run: HeldRun
+}
+
+/** The message of the tracing channel `holdfast:partition`, which covers a partition's stay on this worker. */
+export interface PartitionMessage extends TraceMessage {
+  readonly group: string
+  readonly partition: number | string
+  readonly token: number
+}
+
+/** The message of the channel `holdfast:grant`. */
+export interface GrantMessage {
+  readonly lock: string
+  readonly token: number
+  /** The mode in which the lock was granted. */
+  readonly mode: Mode
+}
+
+/** The message of the channel `holdfast:release`. */
+export interface ReleaseMessage extends GrantMessage {
+  readonly heldMs: number
+}
+
+/** The message of the channel `holdfast:loss`. */
+export interface LossMessage extends ReleaseMessage {
+  readonly error: HoldfastError
+}
+
+/** The message of the internal channel `holdfast:request`, which precedes each HTTP request. */
+export interface RequestMessage {
+  readonly path: string
+  /** A subscriber may add a function that calls `send` once and passes on its result, to set a tracer's context. */
+  readonly wrappers: (<Result>(send: () => Result) => Result)[]
+}
+
+export const channels = {
+  acquire: tracingChannel<object, AcquireMessage>('holdfast:acquire'),
+  work: tracingChannel<object, WorkMessage>('holdfast:work'),
+  job: tracingChannel<object, JobMessage>('holdfast:job'),
+  partition: tracingChannel<object, PartitionMessage>('holdfast:partition'),
+  grant: channel('holdfast:grant'),
+  release: channel('holdfast:release'),
+  loss: channel('holdfast:loss'),
+  request: channel('holdfast:request'),
+}
+
+/** Runs an operation, and publishes its start and end. `describe` is called only if there is a subscriber. */
+export function trace<Message extends TraceMessage, Result>(
+  tracing: TracingChannel<object, Message>,
+  describe: () => Omit<Message, keyof TraceMessage>,
+  operation: () => Promise<Result>,
+): Promise<Result> {
+  if (!tracing.hasSubscribers) return operation()
+  const wrappers: TraceMessage['wrappers'] = []
+  const wrapped = (): Promise<Result> => wrappers.reduce((run, wrap) => () => wrap(run), operation)()
+  return tracing.tracePromise(wrapped, { wrappers, ...describe() } as Message)
+}
+
+/** Publishes an HTTP request, and starts it in the context that the subscribers choose. */
+export function publishRequest<Result>(path: string, send: () => Result): Result {
+  if (!channels.request.hasSubscribers) return send()
+  const wrappers: RequestMessage['wrappers'] = []
+  channels.request.publish({ path, wrappers } satisfies RequestMessage)
+  return wrappers.reduce((run, wrap) => () => wrap(run), send)()
+}
+
+/** Publishes the end of a grant: a loss if there is an error, and otherwise a release. Only the first call counts. */
+export type PublishEnd = (loss: HoldfastError | null) => void
+
+/** Publishes a grant. Returns null if there is no subscriber, in which case its end is not published either. */
+export function publishGrant(held: { readonly name: string } & Omit<GrantMessage, 'lock'>): PublishEnd | null {
+  const { grant, release, loss } = channels
+  if (!grant.hasSubscribers && !release.hasSubscribers && !loss.hasSubscribers) return null
+  const granted: GrantMessage = { lock: held.name, token: held.token, mode: held.mode }
+  const grantedAtMs = monotonicMs()
+  grant.publish(granted)
+  let hasEnded = false
+  return (error) => {
+    if (hasEnded) return
+    hasEnded = true
+    const ended: ReleaseMessage = { heldMs: monotonicMs() - grantedAtMs, ...granted }
+    if (error === null) release.publish(ended)
+    else loss.publish({ error, ...ended } satisfies LossMessage)
+  }
+}
