@@ -67,6 +67,7 @@ export type {
   ShareOptions,
   Trouble,
 } from './types/locks.ts'
-export { firstHolders, Subscription } from './calls/stream-reader.ts'
+export { StreamReader } from './calls/stream-reader.ts'
+export { firstHolders } from './recipes/first-holders.ts'
 export { Credentials, resolveCredentials } from './settings/credentials.ts'
 export { adviceIn } from './connections/gateway-advice.ts'

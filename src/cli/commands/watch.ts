@@ -1,7 +1,7 @@
 // `holdfast watch NAME`: prints a line for every change of a lock's holder, or for every event, until it is
 // interrupted. During a cluster outage it prints a warning and keeps watching.
 import type { Command } from 'commander'
-import { checkLockName, firstHolders, Subscription } from '../../client/internal.ts'
+import { checkLockName, firstHolders, StreamReader } from '../../client/internal.ts'
 import type { Holder, WatchTarget, WatchEvent } from '../../client/internal.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
@@ -45,8 +45,8 @@ export function watchHolder(
   flags: WatchFlags,
   words: { readonly held: string; readonly free: string },
 ): Promise<number> {
-  return subscribe(cluster, lock, flags, async (subscription, output) => {
-    for await (const { holder, queueLength } of firstHolders(subscription)) {
+  return subscribe(cluster, lock, flags, async (reader, output) => {
+    for await (const { holder, queueLength } of firstHolders(reader)) {
       const at = new Date().toISOString()
       const text =
         holder === null ? words.free : holder.mode === 'resting' ? 'resting' : `${words.held} ${holderText(holder)}`
@@ -56,8 +56,8 @@ export function watchHolder(
 }
 
 function watchEvents(cluster: Cluster, watched: WatchTarget, flags: WatchFlags): Promise<number> {
-  return subscribe(cluster, watched, flags, async (subscription, output) => {
-    for await (const batch of subscription) {
+  return subscribe(cluster, watched, flags, async (reader, output) => {
+    for await (const batch of reader) {
       const at = new Date().toISOString()
       for (const event of batch) output.result({ at, ...event }, () => [`${at}  ${eventText(event)}`])
     }
@@ -68,7 +68,7 @@ async function subscribe(
   cluster: Cluster,
   watched: WatchTarget,
   flags: WatchFlags,
-  print: (subscription: Subscription, output: Output) => Promise<void>,
+  print: (reader: StreamReader, output: Output) => Promise<void>,
 ): Promise<number> {
   if (typeof watched === 'string') checkLockName(watched)
   const { output } = cluster
@@ -82,7 +82,7 @@ async function subscribe(
     onOutage,
     onKeyRejected,
   }
-  await print(new Subscription(cluster, options), output)
+  await print(new StreamReader(cluster, options), output)
   return signals.code ?? 0
 }
 

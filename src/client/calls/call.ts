@@ -11,7 +11,7 @@ import type { Instant } from '../runtime/clock.ts'
 import { Denials } from './denials.ts'
 import { ExchangeError, reportsDenial, reportsWrongCluster, UnconfirmedDenialError } from '../connections/exchange.ts'
 import { isByteStream } from '../connections/byte-stream.ts'
-import type { Endpoints, Route } from './router.ts'
+import type { Router, Route } from './router.ts'
 import { aborted, HoldfastError } from '../types/errors.ts'
 import type { CommonDetails } from '../types/errors.ts'
 import type { ExchangeRequest, ExchangeResponse } from '../connections/exchange.ts'
@@ -20,8 +20,8 @@ import type { Platform } from './platform.ts'
 import { sleep } from '../runtime/stop-signal.ts'
 import type { Check } from '../types/shapes.ts'
 import type { StopSignal } from '../runtime/stop-signal.ts'
-import type { MonitoredExchange, NodeMonitor } from './node-prober.ts'
-import type { OutageReporter } from './monitor.ts'
+import type { ProbedExchange, NodeProber } from './node-prober.ts'
+import type { Monitor } from './monitor.ts'
 import { parseRejection } from './responses.ts'
 import type { ErrorResponse } from './responses.ts'
 
@@ -45,9 +45,9 @@ const staleMax = 3
 
 export interface CallDeps {
   readonly environment: Platform
-  readonly endpoints: Endpoints
-  readonly health?: OutageReporter
-  readonly monitor?: NodeMonitor
+  readonly router: Router
+  readonly monitor?: Monitor
+  readonly prober?: NodeProber
 }
 
 export interface CallSettings {
@@ -74,11 +74,12 @@ export interface CallSettings {
   readonly onUnknown?: (() => void) | undefined
 }
 
-export interface CallAttempt extends Pick<ExchangeRequest, 'method' | 'path' | 'body' | 'isStream'> {
+/** Describes what a call sends. */
+export interface Request extends Pick<ExchangeRequest, 'method' | 'path' | 'body' | 'isStream'> {
   /** How long the node may hold the request as a long poll; 0 or absent if it responds at once. */
   readonly waitMs?: number
-  /** For a long poll: builds the same attempt with a short poll. */
-  readonly shorten?: (() => CallAttempt) | undefined
+  /** For a long poll: builds the same request with a short poll. */
+  readonly shorten?: (() => Request) | undefined
 }
 
 export interface AnsweredAttempt {
@@ -122,7 +123,7 @@ interface Causes {
   readonly timeout?: string
 }
 
-export class RetryingCall {
+export class Call {
   /** Whether an attempt was sent whose outcome is unknown. */
   mayBeDone = false
   /** Whether the last response said that the request is still queued. */
@@ -163,7 +164,7 @@ export class RetryingCall {
   }
 
   /** Makes one attempt. Rejects if the timeout has expired, or with an error that ends the call at once. */
-  async attempt(attempt: CallAttempt): Promise<AttemptOutcome> {
+  async attempt(request: Request): Promise<AttemptOutcome> {
     const { environment } = this.#deps
     const { timeoutMs, signal } = this.#settings
     if (signal?.aborted === true) return { kind: 'aborted' }
@@ -173,20 +174,20 @@ export class RetryingCall {
     const callLimit = { from: this.#startedAt, ms: timeoutMs }
     const timeLeftMs = this.#startedAt === sentAt ? timeoutMs : leftMs(callLimit, sentAt)
     if (timeLeftMs <= 0) throw this.finalError()
-    const endpoint = this.#chooseEndpoint(attempt, sentAt)
-    const watch = this.#monitor(endpoint, attempt, signal)
-    const request = this.#requestOf(attempt, { endpoint, callLimit, timeLeftMs, signal: watch?.signal ?? signal })
+    const endpoint = this.#chooseEndpoint(request, sentAt)
+    const watch = this.#probeDuring(endpoint, request, signal)
+    const outgoing = this.#exchangeOf(request, { endpoint, callLimit, timeLeftMs, signal: watch?.signal ?? signal })
     let isServed = false
     try {
-      const response = await environment.exchange(request)
+      const response = await environment.exchange(outgoing)
       if (this.#isForeign(endpoint, response)) return this.#onForeignResponse(endpoint, response)
       isServed = response.status < 500
-      return this.#onResponse(request, response, sentAt)
+      return this.#onResponse(outgoing, response, sentAt)
     } catch (error) {
       if (!(error instanceof ExchangeError)) throw error
       return this.#onFailure(endpoint, watch === null ? error : whyEnded(error, signal))
     } finally {
-      if (watch !== null) this.#deps.monitor?.end(watch, isServed)
+      if (watch !== null) this.#deps.prober?.end(watch, isServed)
     }
   }
 
@@ -194,7 +195,7 @@ export class RetryingCall {
    * Backs off before the next attempt, or until the call is aborted. Rejects if no time is left for another attempt.
    */
   async backOff(): Promise<void> {
-    const { environment, endpoints } = this.#deps
+    const { environment, router } = this.#deps
     const { timeoutMs, effect, endpoint, signal } = this.#settings
     if (this.mayBeDone && effect === 'once') throw this.finalError()
     if (this.#skipsBackoff) {
@@ -204,7 +205,7 @@ export class RetryingCall {
     const availableMs = timeoutMs * backoffShare - this.elapsedMs()
     if (availableMs < backoff.firstMs) throw this.finalError()
     const jitteredMs = environment.random() * Math.min(backoffMs(backoff, this.#retries++), availableMs)
-    const retryAfterMs = endpoint === undefined ? endpoints.pauseMs(environment.clock.now().monotonicMs) : 0
+    const retryAfterMs = endpoint === undefined ? router.pauseMs(environment.clock.now().monotonicMs) : 0
     const nextMs = Math.max(jitteredMs, retryAfterMs)
     if (this.elapsedMs() + nextMs >= timeoutMs) throw this.finalError()
     await sleep(environment, { delayMs: nextMs, signal }).catch(() => {})
@@ -221,7 +222,7 @@ export class RetryingCall {
 
   /** Records that a response came from a node. Its status does not show that, because gateways send JSON too. */
   acceptResponse(): void {
-    this.#deps.health?.recordSuccess()
+    this.#deps.monitor?.recordSuccess()
   }
 
   /** Records that a response had a success status but an invalid body. */
@@ -258,28 +259,28 @@ export class RetryingCall {
     )
   }
 
-  #chooseEndpoint({ isStream }: CallAttempt, now: Instant): string {
-    const { endpoints } = this.#deps
+  #chooseEndpoint({ isStream }: Request, now: Instant): string {
+    const { router } = this.#deps
     // Every node can serve a stream, so keep that load off the leader.
-    if (isStream === true) this.#route.avoid ??= endpoints.leader
+    if (isStream === true) this.#route.avoid ??= router.leader
     this.#lastEndpoint =
-      this.#settings.endpoint ?? this.#denials?.next(endpoints.origins) ?? endpoints.next(this.#route, now.monotonicMs)
+      this.#settings.endpoint ?? this.#denials?.next(router.origins) ?? router.next(this.#route, now.monotonicMs)
     return this.#lastEndpoint
   }
 
-  #requestOf(attempt: CallAttempt, { endpoint, callLimit, timeLeftMs, signal }: Delivery): ExchangeRequest {
-    const { endpoints } = this.#deps
+  #exchangeOf(request: Request, { endpoint, callLimit, timeLeftMs, signal }: Delivery): ExchangeRequest {
+    const { router } = this.#deps
     const { timeoutMs, effect } = this.#settings
-    const cluster = this.#settings.cluster ?? (effect === 'none' ? null : endpoints.cluster)
+    const cluster = this.#settings.cluster ?? (effect === 'none' ? null : router.cluster)
     // A request that cannot be retried gets the longer timeout even at the leader. So does a retry after a timeout, or
     // a slow leader could never respond in time.
-    const isHurried = endpoints.isLeader(endpoint) && effect !== 'once' && !this.#hasTimedOut
+    const isHurried = router.isLeader(endpoint) && effect !== 'once' && !this.#hasTimedOut
     const responseMs = Math.min(
       isHurried ? leaderMaxMs : attemptMaxMs,
       Math.max(attemptMinMs, timeoutMs * attemptShare),
     )
     const limits = { timeLeftMs, responseMs }
-    const { method, path, body, isStream, shorten } = attempt
+    const { method, path, body, isStream, shorten } = request
     return {
       endpoint,
       method,
@@ -287,7 +288,7 @@ export class RetryingCall {
       body,
       cluster,
       isStream,
-      timeoutMs: timeoutOf(attempt, limits),
+      timeoutMs: timeoutOf(request, limits),
       callLimit,
       deniedAt: this.#deniedAt,
       asShortPoll: shorten && (() => payloadOf(shorten(), limits)),
@@ -296,14 +297,14 @@ export class RetryingCall {
   }
 
   #isForeign(endpoint: string, response: ExchangeResponse): boolean {
-    const { endpoints } = this.#deps
-    return endpoints.isForeign(endpoint, response) || reportsWrongCluster(response.body) || this.#isClusterReplaced
+    const { router } = this.#deps
+    return router.isForeign(endpoint, response) || reportsWrongCluster(response.body) || this.#isClusterReplaced
   }
 
   #onResponse(request: ExchangeRequest, response: ExchangeResponse, sentAt: Instant): AttemptOutcome {
     const { endpoint, cluster = null } = request
     this.cancelOpenPoll()
-    this.#deps.endpoints.recordResponse(endpoint, response)
+    this.#deps.router.recordResponse(endpoint, response)
     if (this.#denials !== null && response.status < 500 && !reportsDenial(response.body)) this.#overrule(this.#denials)
     this.#route.avoid = null
     if (response.status >= 300) return this.#onProblem(endpoint, response)
@@ -320,16 +321,16 @@ export class RetryingCall {
     throw mismatch
   }
 
-  /** Monitors the node during the attempt. This applies only to writes that can be retried at another node. */
-  #monitor(endpoint: string, { waitMs = 0 }: CallAttempt, signal: StopSignal | undefined): MonitoredExchange | null {
+  /** Probes the node during the attempt. This applies only to writes that can be retried at another node. */
+  #probeDuring(endpoint: string, { waitMs = 0 }: Request, signal: StopSignal | undefined): ProbedExchange | null {
     if (this.#settings.effect !== 'repeatable' || this.#settings.endpoint !== undefined) return null
-    return this.#deps.monitor?.watch(endpoint, { waits: waitMs > 0, signal }) ?? null
+    return this.#deps.prober?.watch(endpoint, { waits: waitMs > 0, signal }) ?? null
   }
 
   /** Whether the client has switched away from the cluster whose grant or session this call is about. */
   get #isClusterReplaced(): boolean {
     const { cluster = null } = this.#settings
-    const current = this.#deps.endpoints.cluster
+    const current = this.#deps.router.cluster
     return cluster !== null && current !== null && cluster !== current
   }
 
@@ -362,15 +363,15 @@ export class RetryingCall {
   #onDenial(endpoint: string, error: HoldfastError): AttemptOutcome {
     this.#denials ??= new Denials(error)
     this.#denials.deniers.add(endpoint)
-    if (this.#denials.isFinal(this.#deps.endpoints.origins)) return { kind: 'rejected', error }
+    if (this.#denials.isFinal(this.#deps.router.origins)) return { kind: 'rejected', error }
     this.#skipsBackoff = true
     return { kind: 'failed' }
   }
 
   /** Another node has accepted the caller, so later calls avoid the nodes that denied it. */
   #overrule({ deniers }: Denials): void {
-    const { endpoints, environment } = this.#deps
-    for (const denier of deniers) endpoints.recordFailure(denier, environment.clock.now().monotonicMs)
+    const { router, environment } = this.#deps
+    for (const denier of deniers) router.recordFailure(denier, environment.clock.now().monotonicMs)
     this.#denials = null
   }
 
@@ -394,11 +395,11 @@ export class RetryingCall {
     }
     this.#causes ??= new Map()
     this.#causes.set(endpoint, { specific: error.message })
-    this.#deps.health?.recordFailure(`${endpoint}: ${error.message}`)
+    this.#deps.monitor?.recordFailure(`${endpoint}: ${error.message}`)
     this.#route.avoid = endpoint
-    const { endpoints, environment } = this.#deps
+    const { router, environment } = this.#deps
     if (retryAfterMs !== null) {
-      endpoints.recordOverload(endpoint, { untilMs: environment.clock.now().monotonicMs + retryAfterMs })
+      router.recordOverload(endpoint, { untilMs: environment.clock.now().monotonicMs + retryAfterMs })
     }
     return { kind: 'failed' }
   }
@@ -421,13 +422,13 @@ export class RetryingCall {
     if (this.#failure === null || !failure.isTimeout) this.#failure = failure
     this.#hasTimedOut ||= failure.isTimeout
     const why = failure.message
-    if (!failure.wasStale) this.#deps.health?.recordFailure(`${endpoint}: ${why}`)
+    if (!failure.wasStale) this.#deps.monitor?.recordFailure(`${endpoint}: ${why}`)
     this.#causes ??= new Map()
     this.#causes.set(endpoint, failure.isTimeout ? { ...this.#causes.get(endpoint), timeout: why } : { specific: why })
     this.#skipsBackoff = failure.wasStale && this.#stale++ < staleMax
     if (!this.#skipsBackoff) {
       this.#route.avoid = endpoint
-      this.#deps.endpoints.recordFailure(endpoint, this.#deps.environment.clock.now().monotonicMs)
+      this.#deps.router.recordFailure(endpoint, this.#deps.environment.clock.now().monotonicMs)
     }
     if (failure instanceof UnconfirmedDenialError) {
       this.#deniedAt ??= this.#deps.environment.clock.now()
@@ -435,7 +436,7 @@ export class RetryingCall {
     }
     if (this.#denials === null || failure.kind !== 'refused') return { kind: 'failed' }
     this.#denials.recordUnreachable(endpoint)
-    const isDenied = this.#denials.isFinal(this.#deps.endpoints.origins)
+    const isDenied = this.#denials.isFinal(this.#deps.router.origins)
     return isDenied ? { kind: 'rejected', error: this.#denials.error } : { kind: 'failed' }
   }
 }
@@ -445,35 +446,35 @@ export function isOversized({ cause }: HoldfastError): boolean {
   return cause instanceof ExchangeError && cause.isOversized
 }
 
-function timeoutOf({ waitMs = 0 }: CallAttempt, { timeLeftMs, responseMs }: AttemptLimits): number {
+function timeoutOf({ waitMs = 0 }: Request, { timeLeftMs, responseMs }: AttemptLimits): number {
   return Math.max(1, Math.floor(Math.min(timeLeftMs, waitMs + responseMs)))
 }
 
-function payloadOf(attempt: CallAttempt, limits: AttemptLimits): Pick<ExchangeRequest, 'body' | 'timeoutMs'> {
-  return { body: attempt.body, timeoutMs: timeoutOf(attempt, limits) }
+function payloadOf(request: Request, limits: AttemptLimits): Pick<ExchangeRequest, 'body' | 'timeoutMs'> {
+  return { body: request.body, timeoutMs: timeoutOf(request, limits) }
 }
 
 function causesText({ specific, timeout }: Causes): string {
   return [specific, timeout].filter((cause) => cause !== undefined).join(', then ')
 }
 
-/** If the exchange was aborted but the caller's signal was not, the node monitor gave up on the node. */
+/** If the exchange was aborted but the caller's signal was not, the node prober gave up on the node. */
 function whyEnded(error: ExchangeError, signal: StopSignal | undefined): ExchangeError {
   if (error.kind !== 'aborted' || signal?.aborted === true) return error
   return new ExchangeError('silent', 'no response to a probe', { mayBeDone: error.mayBeDone })
 }
 
-export interface SimpleCall<Result> extends Pick<ExchangeRequest, 'method' | 'path' | 'body' | 'isStream'> {
+export interface CheckedRequest<Result> extends Pick<ExchangeRequest, 'method' | 'path' | 'body' | 'isStream'> {
   readonly check: Check<Result>
 }
 
 /** Makes a call that sends the same request in every attempt. Rejects with a HoldfastError. */
 export async function makeCall<Result>(
   deps: CallDeps,
-  request: SimpleCall<Result>,
+  request: CheckedRequest<Result>,
   settings: CallSettings,
 ): Promise<CallResult<Result>> {
-  const call = new RetryingCall(deps, settings)
+  const call = new Call(deps, settings)
   // An attempt on a connection that was closed while the thread was blocked would leave the outcome unknown.
   if (settings.effect === 'once' && deps.environment.pollConnections) await deps.environment.pollConnections()
   try {

@@ -2,38 +2,38 @@
 //
 // The start needs no timer, because a failing call makes an attempt every few seconds. But no call may show the end: the
 // last one may have failed, or may be a long poll that gets no response for a minute. After it has reported an outage,
-// the reporter therefore probes the nodes itself.
+// the monitor therefore probes the nodes itself.
 import { elapsedMs } from '../runtime/clock.ts'
 import type { Instant, Timer } from '../runtime/clock.ts'
 import type { StopSignal } from '../runtime/stop-signal.ts'
 import type { Trouble } from '../types/locks.ts'
-import type { Endpoints } from './router.ts'
+import type { Router } from './router.ts'
 import { ExchangeError } from '../connections/exchange.ts'
 import { backgroundTimersOf } from './platform.ts'
 import type { Platform } from './platform.ts'
 import { isRecord } from '../types/shapes.ts'
 
 const reportAfterMs = 3000
-/** The pause between probes. It exceeds the backoff of a call, so the reporter sends nothing while a call is failing. */
+/** The pause between probes. It exceeds the backoff of a call, so the monitor sends nothing while a call is failing. */
 const probeIntervalMs = 1500
 const probeTimeoutMs = 2000
 
-export interface OutageReporterDeps {
+export interface MonitorDeps {
   readonly environment: Platform
-  readonly endpoints: Pick<Endpoints, 'origins' | 'cluster'>
+  readonly router: Pick<Router, 'origins' | 'cluster'>
   /** Aborts when the client has closed. */
   readonly closed: StopSignal
   readonly report: (trouble: Trouble) => void
 }
 
-export class OutageReporter {
-  readonly #deps: OutageReporterDeps
+export class Monitor {
+  readonly #deps: MonitorDeps
   #failingSince: Instant | null = null
   #wasReported = false
   #nextProbe: Timer | null = null
   #probeCount = 0
 
-  constructor(deps: OutageReporterDeps) {
+  constructor(deps: MonitorDeps) {
     this.#deps = deps
   }
 
@@ -65,25 +65,25 @@ export class OutageReporter {
     const self = new WeakRef(this)
     this.#nextProbe?.cancel()
     this.#nextProbe = backgroundTimersOf(this.#deps.environment).setTimer(probeIntervalMs, () => {
-      const reporter = self.deref()
-      if (reporter !== undefined) void reporter.#probe()
+      const monitor = self.deref()
+      if (monitor !== undefined) void monitor.#probe()
     })
   }
 
   async #probe(): Promise<void> {
-    const { endpoints, closed } = this.#deps
-    const endpoint = endpoints.origins[this.#probeCount++ % endpoints.origins.length]
+    const { router, closed } = this.#deps
+    const endpoint = router.origins[this.#probeCount++ % router.origins.length]
     if (closed.aborted || endpoint === undefined) return
     if (await this.#isReady(endpoint)) this.recordSuccess()
     else if (this.#wasReported && !closed.aborted) this.#scheduleProbe()
   }
 
   async #isReady(endpoint: string): Promise<boolean> {
-    const { environment, endpoints, closed: signal } = this.#deps
+    const { environment, router, closed: signal } = this.#deps
     try {
       const request = { endpoint, method: 'GET', path: '/readyz', timeoutMs: probeTimeoutMs, signal } as const
       const { body, cluster } = await environment.exchange(request)
-      const isForeign = cluster !== null && endpoints.cluster !== null && cluster !== endpoints.cluster
+      const isForeign = cluster !== null && router.cluster !== null && cluster !== router.cluster
       return isRecord(body) && body['ready'] === true && !isForeign
     } catch (error) {
       if (!(error instanceof ExchangeError)) throw error

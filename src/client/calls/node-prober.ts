@@ -8,13 +8,13 @@
 // connection-prober.ts checks the connection on which a call waits, and `leaderMaxMs` in call.ts cuts an attempt at the leader
 // short. The table has the median seconds until the grant over nine seeds, with real nodes and transports in virtual time.
 //
-//   fault and call                  all three  no probes  no connection monitor  no leader timeout
+//   fault and call                  all three  no probes  no connection prober   no leader timeout
 //   follower frozen, new call             0.5        4.0                    0.5                0.5
 //   leader frozen, recent waiter          1.2        4.9                    1.2                1.2
 //   leader frozen, older waiter           2.6        3.3                    3.2                2.6
 //   leader partitioned, new call          1.2        1.2                    1.2                3.0
 //
-// The connection monitor mainly serves load balancers, which these runs did not simulate. Measure these cases again
+// The connection prober mainly serves load balancers, which these runs did not simulate. Measure these cases again
 // before you remove a detector or add a fourth.
 import type { Timer } from '../runtime/clock.ts'
 import { sleep, Stopper } from '../runtime/stop-signal.ts'
@@ -22,7 +22,7 @@ import { ExchangeError } from '../connections/exchange.ts'
 import { parseProblem } from './responses.ts'
 import { TransientSet } from '../../base/transient.ts'
 import type { StopSignal } from '../runtime/stop-signal.ts'
-import type { Endpoints } from './router.ts'
+import type { Router } from './router.ts'
 import type { Platform } from './platform.ts'
 
 const intervalMinMs = 200
@@ -30,9 +30,9 @@ const intervalMinMs = 200
 const intervalMaxMs = 5000
 const comparedMax = 2
 
-/** The monitoring of one exchange. */
-export interface MonitoredExchange {
-  readonly node: MonitoredNode
+/** An exchange whose node is probed. */
+export interface ProbedExchange {
+  readonly node: ProbedNode
   /** Whether the call is a long poll, whose own timeout would expire too late to save its queue position. */
   readonly waits: boolean
   readonly caller: StopSignal | undefined
@@ -41,9 +41,9 @@ export interface MonitoredExchange {
   readonly leave: () => void
 }
 
-interface MonitoredNode {
+interface ProbedNode {
   readonly endpoint: string
-  readonly calls: TransientSet<MonitoredExchange>
+  readonly calls: TransientSet<ProbedExchange>
   timer: Timer | null
   probe: Probe | null
   intervalMs: number
@@ -56,17 +56,17 @@ interface MonitoredNode {
   unreadySinceMs: number | null
 }
 
-export class NodeMonitor {
+export class NodeProber {
   readonly #environment: Platform
-  readonly #endpoints: Pick<Endpoints, 'origins'>
-  readonly #nodes = new Map<string, MonitoredNode>()
+  readonly #router: Pick<Router, 'origins'>
+  readonly #nodes = new Map<string, ProbedNode>()
 
-  constructor(environment: Platform, endpoints: Pick<Endpoints, 'origins'>) {
+  constructor(environment: Platform, router: Pick<Router, 'origins'>) {
     this.#environment = environment
-    this.#endpoints = endpoints
+    this.#router = router
   }
 
-  watch(endpoint: string, { waits, signal }: { waits: boolean; signal: StopSignal | undefined }): MonitoredExchange {
+  watch(endpoint: string, { waits, signal }: { waits: boolean; signal: StopSignal | undefined }): ProbedExchange {
     const node = this.#nodes.get(endpoint) ?? this.#addNode(endpoint)
     const stopper = new Stopper()
     const call = { node, waits, caller: signal, signal: stopper, leave: (): void => stopper.stop() }
@@ -80,7 +80,7 @@ export class NodeMonitor {
   }
 
   /** Must be called when the exchange ends. `isServed` says whether the response showed a working node. */
-  end(call: MonitoredExchange, isServed: boolean): void {
+  end(call: ProbedExchange, isServed: boolean): void {
     const { node, caller, leave } = call
     caller?.removeEventListener('abort', leave)
     node.hasServed ||= isServed
@@ -91,8 +91,8 @@ export class NodeMonitor {
     node.probe?.stop()
   }
 
-  #addNode(endpoint: string): MonitoredNode {
-    const node: MonitoredNode = {
+  #addNode(endpoint: string): ProbedNode {
+    const node: ProbedNode = {
       endpoint,
       calls: new TransientSet(),
       timer: null,
@@ -105,12 +105,12 @@ export class NodeMonitor {
     return node
   }
 
-  #scheduleCheck(node: MonitoredNode): void {
+  #scheduleCheck(node: ProbedNode): void {
     node.timer?.cancel()
     node.timer = this.#environment.setTimer(node.intervalMs, () => void this.#check(node))
   }
 
-  async #check(node: MonitoredNode): Promise<void> {
+  async #check(node: ProbedNode): Promise<void> {
     const hasJustServed = node.hasServed && node.intervalMs === intervalMinMs
     node.hasServed = false
     const finding = hasJustServed ? 'ready' : await this.#probe(node)
@@ -124,8 +124,8 @@ export class NodeMonitor {
     if (shouldFailOver) for (const { waits, leave } of node.calls) if (finding === 'worse' || waits) leave()
   }
 
-  async #probe(node: MonitoredNode): Promise<ProbeResult> {
-    const others = this.#endpoints.origins.filter((origin) => origin !== node.endpoint).slice(0, comparedMax)
+  async #probe(node: ProbedNode): Promise<ProbeResult> {
+    const others = this.#router.origins.filter((origin) => origin !== node.endpoint).slice(0, comparedMax)
     const probe = new Probe(this.#environment)
     node.probe = probe
     node.intervalMs = Math.min(intervalMaxMs, 2 * node.intervalMs)

@@ -34,7 +34,7 @@ export interface Route {
   avoid: string | null
 }
 
-interface Endpoint {
+interface EndpointState {
   readonly origin: string
   bestRank: number
   /** Whether a response has ever listed this address as a member's. */
@@ -44,7 +44,7 @@ interface Endpoint {
   cluster: string | null
 }
 
-export interface EndpointsOptions {
+export interface RouterOptions {
   readonly followLeader: boolean
   /** The index of the first endpoint to try. Clients choose it at random, so that they do not all start at one node. */
   readonly startIndex: number
@@ -75,28 +75,28 @@ function parseHint(hint: string | null, origins: readonly string[]): string | nu
   return isTlsOnly && address?.startsWith('https:') === false ? null : address
 }
 
-function endpointAt(origin: string, bestRank: number, wasMember = true): Endpoint {
+function endpointAt(origin: string, bestRank: number, wasMember = true): EndpointState {
   return { origin, bestRank, wasMember, failedAtMs: -Infinity, cluster: null }
 }
 
-function findEndpoint(endpoints: readonly Endpoint[], origin: string): Endpoint | undefined {
+function findEndpoint(endpoints: readonly EndpointState[], origin: string): EndpointState | undefined {
   for (const endpoint of endpoints) if (endpoint.origin === origin) return endpoint
   return undefined
 }
 
-function countInCluster(endpoints: readonly Endpoint[], cluster: string): number {
+function countInCluster(endpoints: readonly EndpointState[], cluster: string): number {
   return endpoints.filter((endpoint) => endpoint.cluster === cluster).length
 }
 
 /** All times passed to this class must come from the same monotonic clock. */
-export class Endpoints {
+export class Router {
   readonly #origins: readonly string[]
-  readonly #configured: readonly Endpoint[]
+  readonly #configured: readonly EndpointState[]
   /** The configured endpoints, followed by the learned ones. */
-  #endpoints: readonly Endpoint[]
+  #endpoints: readonly EndpointState[]
   /** The member list in use; null until the client has reached a member directly. */
   #members: string | null = null
-  readonly #onMembers: EndpointsOptions['onMembers']
+  readonly #onMembers: RouterOptions['onMembers']
   readonly #followLeader: boolean
   readonly #roundRobin: boolean
   /** The endpoints that sent `Retry-After`, and the time until which each is avoided. */
@@ -122,7 +122,7 @@ export class Endpoints {
       cluster = null,
       onClusterChange = () => {},
       onMembers,
-    }: EndpointsOptions,
+    }: RouterOptions,
   ) {
     this.#origins = origins
     this.#configured = origins.map((origin) => endpointAt(origin, ranks.configured, prefersMembers))
@@ -141,7 +141,7 @@ export class Endpoints {
 
   /** The configured and learned endpoints: the one that responded most recently first, and former members last. */
   get origins(): readonly string[] {
-    const rankOf = ({ origin, bestRank }: Endpoint): number => (origin === this.#lastResponder ? -1 : bestRank)
+    const rankOf = ({ origin, bestRank }: EndpointState): number => (origin === this.#lastResponder ? -1 : bestRank)
     return this.#endpoints.toSorted((a, b) => rankOf(a) - rankOf(b)).map(({ origin }) => origin)
   }
 
@@ -262,7 +262,7 @@ export class Endpoints {
 
   #pickEndpoint(route: Route, nowMs: number): string {
     const count = this.#endpoints.length
-    let best: Endpoint | undefined
+    let best: EndpointState | undefined
     let bestAt = 0
     let bestRank = Infinity
     for (let step = 0; step < count; step++) {
@@ -285,7 +285,7 @@ export class Endpoints {
    * failed this call, those that failed recently (the more recently, the worse), and all others. An endpoint
    * recovers from a failure only up to its `bestRank`.
    */
-  #rank({ origin, bestRank, failedAtMs }: Endpoint, route: Route, nowMs: number): number {
+  #rank({ origin, bestRank, failedAtMs }: EndpointState, route: Route, nowMs: number): number {
     const isBusy = this.#busyMs(origin, nowMs) > 0
     const sinceFailureMs = nowMs - failedAtMs
     const lateness = sinceFailureMs >= distrustMs ? 0 : 1 - sinceFailureMs / distrustMs

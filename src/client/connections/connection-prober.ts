@@ -19,7 +19,7 @@ export interface PingedConnection {
   fail(why: string): void
 }
 
-export class ConnectionMonitor {
+export class ConnectionProber {
   readonly #timers: Timers
   readonly #connection: PingedConnection
   #timer: Timer | null = null

@@ -1,4 +1,4 @@
-// Parses endpoints into addresses, each with a pool of TCP or TLS connections on which its HTTP requests are sent.
+// The parsed address of each node, with the pool of TCP or TLS connections on which its HTTP requests are sent.
 import { request } from 'node:http'
 import type { ClientRequest, RequestOptions } from 'node:http'
 import { request as tlsRequest } from 'node:https'
@@ -19,7 +19,7 @@ const failedAddressesMax = 64
 let failedAddresses: readonly string[] = []
 const lookup = createLookup(systemLookup, () => failedAddresses)
 
-export interface Address {
+export interface Endpoint {
   /** Adds the prefix to the path. The request waits for a connection from the pool. */
   readonly send: (options: Pick<RequestOptions, 'method' | 'path' | 'headers'>, ticket: Ticket) => ClientRequest
   readonly pool: Pool
@@ -37,11 +37,11 @@ export interface Destination {
 
 type CreateConnector = (destination: Destination, credentials: Credentials) => Connector
 
-export class Addresses {
+export class Endpoints {
   readonly #time: PoolTime
   readonly #credentials: Credentials
   readonly #createConnector: CreateConnector
-  readonly #known = new Map<string, Address>()
+  readonly #known = new Map<string, Endpoint>()
 
   constructor(time: PoolTime, credentials = new Credentials(), createConnector: CreateConnector = systemConnector) {
     this.#time = time
@@ -49,8 +49,8 @@ export class Addresses {
     this.#createConnector = createConnector
   }
 
-  of(endpoint: string): Address {
-    return this.#known.getOrInsertComputed(endpoint, () => this.#parse(endpoint))
+  of(origin: string): Endpoint {
+    return this.#known.getOrInsertComputed(origin, () => this.#parse(origin))
   }
 
   /** Closes all connections. */
@@ -58,16 +58,16 @@ export class Addresses {
     for (const { pool } of this.#known.values()) pool.close()
   }
 
-  #parse(endpoint: string): Address {
-    const url = new URL(endpoint)
+  #parse(origin: string): Endpoint {
+    const url = new URL(origin)
     const isTls = url.protocol === 'https:'
     // Remove the brackets that URLs put around an IPv6 address.
     const hostname = url.hostname.startsWith('[') ? url.hostname.slice(1, -1) : url.hostname
     const port = Number(url.port || (isTls ? 443 : 80))
-    const prefix = prefixOf(endpoint)
+    const prefix = prefixOf(origin)
     const credentials = this.#credentials
     const pool = new Pool(this.#time, this.#createConnector({ host: hostname, port, isTls }, credentials))
-    const send: Address['send'] = ({ method, path: given, headers }, ticket) => {
+    const send: Endpoint['send'] = ({ method, path: given, headers }, ticket) => {
       const path = given ?? ''
       const createConnection = (_: unknown, created: (error: Error | null, socket: Duplex) => void): undefined => {
         // The type of the callback requires a socket even with an error.

@@ -6,11 +6,11 @@ import type { Instant, Period, Time, Timer } from '../runtime/clock.ts'
 import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders, RequestOptions } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { ByteStream } from './byte-stream.ts'
-import type { Address } from './endpoint.ts'
+import type { Endpoint } from './endpoint.ts'
 import { adviceOnForeignResponse, certificateAdvice, isCertificateAlert, withAdviceOnPath } from './gateway-advice.ts'
 import type { Target } from './gateway-advice.ts'
 import { createTicket } from './pool.ts'
-import type { LaneName, Ticket } from './pool.ts'
+import type { Priority, Ticket } from './pool.ts'
 import { isRecord } from '../types/shapes.ts'
 import type { StopSignal } from '../runtime/stop-signal.ts'
 import { describeCertificateError, isUntrusted } from '../../tls/certificate-errors.ts'
@@ -162,8 +162,8 @@ const patienceMinMs = 250
 const nodeTimeout = /"the request took too long to arrive"/
 
 /** Performs one plain HTTP exchange. Rejects with an ExchangeError. */
-export function exchangeOverHttp(outgoing: ExchangeRequest, address: Address, time: Time): Promise<ExchangeResponse> {
-  return new Promise((response, fail) => new Exchange(outgoing, address, time, { response, fail }).begin())
+export function exchangeOverHttp(outgoing: ExchangeRequest, endpoint: Endpoint, time: Time): Promise<ExchangeResponse> {
+  return new Promise((response, fail) => new Exchange(outgoing, endpoint, time, { response, fail }).begin())
 }
 
 interface Callbacks {
@@ -173,7 +173,7 @@ interface Callbacks {
 
 class Exchange {
   readonly #outgoing: ExchangeRequest
-  readonly #address: Address
+  readonly #endpoint: Endpoint
   readonly #time: Time
   readonly #callbacks: Callbacks
   readonly #ticket: Ticket
@@ -185,10 +185,10 @@ class Exchange {
   #bytes = 0
   #hasEnded = false
 
-  constructor(outgoing: ExchangeRequest, address: Address, time: Time, callbacks: Callbacks) {
+  constructor(outgoing: ExchangeRequest, endpoint: Endpoint, time: Time, callbacks: Callbacks) {
     this.#time = time
-    this.#ticket = createTicket(laneOf(outgoing), patienceMsOf(outgoing))
-    this.#address = address
+    this.#ticket = createTicket(priorityOf(outgoing), patienceMsOf(outgoing))
+    this.#endpoint = endpoint
     this.#outgoing = outgoing
     this.#callbacks = callbacks
   }
@@ -197,7 +197,7 @@ class Exchange {
     const { body, timeoutMs, overdueMs, signal } = this.#outgoing
     if (signal?.aborted === true) return this.#onAbort()
     const text = body === undefined ? '' : JSON.stringify(body)
-    const request = this.#address.send(optionsOf(this.#address, this.#outgoing, text), this.#ticket)
+    const request = this.#endpoint.send(optionsOf(this.#endpoint, this.#outgoing, text), this.#ticket)
     this.#request = request
     this.#startTimer(timeoutMs)
     if (overdueMs !== undefined) this.#overdueTimer = this.#time.setTimer(overdueMs, () => this.#avoidNode())
@@ -216,7 +216,7 @@ class Exchange {
   }
 
   #startTimer(delayMs: number): void {
-    const { pool } = this.#address
+    const { pool } = this.#endpoint
     const progress = pool.progressOf(this.#ticket)
     this.#timer = this.#time.setTimer(delayMs, () => {
       const isWaiting = this.#ticket.wasQueued && this.#request?.socket === null
@@ -270,7 +270,7 @@ class Exchange {
   #onEnd(response: IncomingMessage): void {
     if (this.#hasEnded) return
     if (isIdleTimeout(response, this.#chunks, this.#ticket)) return this.#onIdleTimeout()
-    const read = parseResponse(response, this.#chunks, { prefix: this.#address.prefix, path: this.#outgoing.path })
+    const read = parseResponse(response, this.#chunks, { prefix: this.#endpoint.prefix, path: this.#outgoing.path })
     if (typeof read === 'string') return this.#fail('bad_answer', read)
     this.#finish()
     // A probe keeps its connection, because an unready node is probed several times a second.
@@ -289,7 +289,7 @@ class Exchange {
   }
 
   #avoidNode(): void {
-    this.#address.pool.avoidNodeOf(this.#ticket)
+    this.#endpoint.pool.avoidNodeOf(this.#ticket)
   }
 
   #onError(error: Error): void {
@@ -319,8 +319,8 @@ class Exchange {
     this.#callbacks.fail(
       new ExchangeError(reportedKind, why, { mayBeDone, wasStale, isTimeout, isOversized, cause, cancel }),
     )
-    this.#address.pool.cancel(this.#ticket)
-    if (isLeftOpen) this.#address.pool.abandon(socket)
+    this.#endpoint.pool.cancel(this.#ticket)
+    if (isLeftOpen) this.#endpoint.pool.abandon(socket)
     else close()
   }
 
@@ -342,7 +342,7 @@ class Exchange {
 }
 
 /** A probe that waited behind other requests would make a working node look silent. */
-function laneOf({ isRenewal, path }: ExchangeRequest): LaneName {
+function priorityOf({ isRenewal, path }: ExchangeRequest): Priority {
   return isRenewal === true || /^\/readyz$|^\/v1\/access$|\/renew$/.test(path) ? 'urgent' : 'ordinary'
 }
 
@@ -416,9 +416,9 @@ export function isTlsFailure({ kind, message, cause }: ExchangeError): boolean {
   )
 }
 
-function optionsOf(address: Address, request: ExchangeRequest, text: string): RequestOptions {
+function optionsOf(endpoint: Endpoint, request: ExchangeRequest, text: string): RequestOptions {
   const { method, path, body, isStream, cluster = null } = request
-  const { hostHeader } = address
+  const { hostHeader } = endpoint
   const accepted = isStream === true ? 'text/event-stream' : 'application/json'
   // Node.js also accepts a flat array of headers, but tracers copy the headers as an object, which garbles an array.
   const headers: OutgoingHttpHeaders = {
@@ -427,14 +427,14 @@ function optionsOf(address: Address, request: ExchangeRequest, text: string): Re
     accept: accepted,
     'holdfast-api': clientApiVersion,
   }
-  const key = address.credentials.key()
+  const key = endpoint.credentials.key()
   if (key !== null) headers.authorization = `Bearer ${key}`
   if (cluster !== null) headers['holdfast-cluster'] = cluster
   if (body !== undefined) {
     headers['content-type'] = 'application/json'
     headers['content-length'] = Buffer.byteLength(text)
   }
-  Object.assign(headers, address.credentials.extraHeaders())
+  Object.assign(headers, endpoint.credentials.extraHeaders())
   return { method, path, headers }
 }
 

@@ -10,7 +10,7 @@ import { elapsedMs } from '../runtime/clock.ts'
 import type { Instant, Time, Timer } from '../runtime/clock.ts'
 import { clusterIdIn, ExchangeError, needsOtherNode } from './exchange.ts'
 import type { ExchangeResponse, ExchangeFailure, ExchangeRequest } from './exchange.ts'
-import { ConnectionMonitor } from './connection-prober.ts'
+import { ConnectionProber } from './connection-prober.ts'
 import { isCount, isRecord, isString, listOf, shapeOf } from '../types/shapes.ts'
 import type { Checked } from '../types/shapes.ts'
 
@@ -69,7 +69,7 @@ export class MuxConnection {
   hasLateCalls = false
   readonly #time: Time
   readonly #events: ConnectionEvents
-  readonly #monitor: ConnectionMonitor
+  readonly #prober: ConnectionProber
   readonly #reader = new LineReader(lineBytesMax)
   readonly #pending = new TransientMap<number, PendingCall>()
   /** Null until the HTTP upgrade has completed. Calls are queued until the connection is open. */
@@ -95,7 +95,7 @@ export class MuxConnection {
   constructor(time: Time, events: ConnectionEvents) {
     this.#time = time
     this.#events = events
-    this.#monitor = new ConnectionMonitor(time, { ping: () => this.#ping(), fail: (why) => this.failLongPolls(why) })
+    this.#prober = new ConnectionProber(time, { ping: () => this.#ping(), fail: (why) => this.failLongPolls(why) })
   }
 
   get isOpen(): boolean {
@@ -224,7 +224,7 @@ export class MuxConnection {
   }
 
   #writeCall(id: number, request: ExchangeRequest): void {
-    if (request.asShortPoll !== undefined) this.#monitor.start()
+    if (request.asShortPoll !== undefined) this.#prober.start()
     this.#write(this.#lineOf(id, request))
   }
 
@@ -291,8 +291,8 @@ export class MuxConnection {
   }
 
   #recordResponse({ isPing, isServed }: { isPing: boolean; isServed: boolean }): void {
-    if (!isServed) return isPing ? this.#monitor.recordUnready() : this.#events.stalled()
-    this.#monitor.recordSuccess()
+    if (!isServed) return isPing ? this.#prober.recordUnready() : this.#events.stalled()
+    this.#prober.recordSuccess()
     if (isPing) return
     this.#successes++
     this.#events.served()
@@ -326,7 +326,7 @@ export class MuxConnection {
     call.request.signal?.removeEventListener('abort', call.onAbort)
     if (this.#pending.size > 0) return call
     this.#setKeepsProcessAlive(false)
-    this.#monitor.stop()
+    this.#prober.stop()
     if (this.#isRetired) this.#socket?.destroy()
     else if (this.#isDraining) this.retire()
     return call

@@ -30,12 +30,12 @@ export interface Connector {
   avoid(address: string): void
 }
 
-/** Renewals and probes have their own lane, so that they never wait behind the handshakes of other requests. */
-export type LaneName = 'urgent' | 'ordinary'
+/** Renewals and probes have their own dialer, so that they never wait behind the handshakes of other requests. */
+export type Priority = 'urgent' | 'ordinary'
 
 /** One request's need for a connection. Only the pool changes it. */
 export interface Ticket {
-  readonly lane: LaneName
+  readonly priority: Priority
   /** How long the request waits before it is retried. */
   readonly patienceMs: number
   /** The request's connection, or until it has one, the handshake that was started for it. */
@@ -46,13 +46,14 @@ export interface Ticket {
   isReused: boolean
 }
 
-export function createTicket(lane: LaneName, patienceMs = Infinity): Ticket {
-  return { lane, patienceMs, socket: null, wasQueued: false, isReused: false }
+export function createTicket(priority: Priority, patienceMs = Infinity): Ticket {
+  return { priority, patienceMs, socket: null, wasQueued: false, isReused: false }
 }
 
 type Deliver = (result: Duplex | Error) => void
 
-interface Lane {
+/** Queues the requests of one priority that need a connection, and limits their handshakes. */
+interface Dialer {
   readonly handshakes: HandshakeLimit
   /** In the order of arrival. */
   readonly waiting: Map<Ticket, Deliver>
@@ -68,7 +69,7 @@ export class Pool {
   /** Its timers do not keep the process alive. The sockets and timers of pending requests do. */
   readonly #time: Time
   readonly #connector: Connector
-  readonly #lanes: Readonly<Record<LaneName, Lane>>
+  readonly #dialers: Readonly<Record<Priority, Dialer>>
   readonly #sockets = new Set<Duplex>()
   /** The last one is used first. */
   #idle: Duplex[] = []
@@ -82,21 +83,21 @@ export class Pool {
       setTimer: (delayMs, run) => time.setBackgroundTimer?.(delayMs, run) ?? time.setTimer(delayMs, run),
     }
     this.#connector = connector
-    this.#lanes = { urgent: this.#createLane(), ordinary: this.#createLane() }
+    this.#dialers = { urgent: this.#createDialer(), ordinary: this.#createDialer() }
   }
 
   /** Calls `deliver` once, possibly at once. */
   take(ticket: Ticket, deliver: Deliver): void {
-    const lane = this.#lanes[ticket.lane]
-    lane.waiting.set(ticket, deliver)
+    const dialer = this.#dialers[ticket.priority]
+    dialer.waiting.set(ticket, deliver)
     for (let idle = this.#idle.pop(); idle !== undefined; idle = this.#idle.pop())
       if (idle.writable) return this.#assign(ticket, idle)
     // Hung handshakes count toward the limit for longer than a call with a short timeout can wait.
-    const stalledMs = elapsedMs({ from: lane.activeAt, to: this.#time.clock.now() })
+    const stalledMs = elapsedMs({ from: dialer.activeAt, to: this.#time.clock.now() })
     if (stalledMs >= ticket.patienceMs) return this.#startHandshake(ticket)
-    ticket.wasQueued = !lane.handshakes.hasRoom
-    lane.undialed.add(ticket)
-    this.#startHandshakes(lane)
+    ticket.wasQueued = !dialer.handshakes.hasRoom
+    dialer.undialed.add(ticket)
+    this.#startHandshakes(dialer)
   }
 
   /** Takes back the connection of a request whose response is complete. */
@@ -112,8 +113,8 @@ export class Pool {
   }
 
   /** A number that grows for as long as the request's queue moves. */
-  progressOf({ lane }: Ticket): number {
-    return this.#lanes[lane].served
+  progressOf({ priority }: Ticket): number {
+    return this.#dialers[priority].served
   }
 
   /**
@@ -139,18 +140,18 @@ export class Pool {
   }
 
   close(): void {
-    for (const { waiting } of Object.values(this.#lanes)) for (const ticket of waiting.keys()) this.cancel(ticket)
+    for (const { waiting } of Object.values(this.#dialers)) for (const ticket of waiting.keys()) this.cancel(ticket)
     for (const socket of this.#sockets) socket.destroy()
   }
 
-  #createLane(): Lane {
-    const handshakes = new HandshakeLimit(this.#time, () => this.#startHandshakes(lane))
+  #createDialer(): Dialer {
+    const handshakes = new HandshakeLimit(this.#time, () => this.#startHandshakes(dialer))
     const activeAt = this.#time.clock.now()
-    const lane: Lane = { handshakes, waiting: new Map(), undialed: new Set(), served: 0, activeAt }
-    return lane
+    const dialer: Dialer = { handshakes, waiting: new Map(), undialed: new Set(), served: 0, activeAt }
+    return dialer
   }
 
-  #startHandshakes({ undialed, handshakes }: Lane): void {
+  #startHandshakes({ undialed, handshakes }: Dialer): void {
     for (const ticket of undialed) {
       if (!handshakes.hasRoom) return
       undialed.delete(ticket)
@@ -159,21 +160,21 @@ export class Pool {
   }
 
   #startHandshake(ticket: Ticket): void {
-    const lane = this.#lanes[ticket.lane]
-    lane.activeAt = this.#time.clock.now()
-    const endHandshake = lane.handshakes.begin()
+    const dialer = this.#dialers[ticket.priority]
+    dialer.activeAt = this.#time.clock.now()
+    const endHandshake = dialer.handshakes.begin()
     this.#connector.prepare(() => (this.#isWaiting(ticket) ? this.#dial(ticket, endHandshake) : endHandshake(false)))
   }
 
   #dial(ticket: Ticket, endHandshake: (hasSucceeded: boolean) => void): void {
-    const lane = this.#lanes[ticket.lane]
-    const servedBefore = lane.served
+    const dialer = this.#dialers[ticket.priority]
+    const servedBefore = dialer.served
     const onEnd = (result: Duplex | Error): void => {
       if (result instanceof Error) {
         this.#settle(ticket, result)
         // A long queue would otherwise find out in many rounds that the node is down.
-        if (lane.served === servedBefore)
-          for (const other of lane.waiting.keys()) if (other.wasQueued) this.#settle(other, result)
+        if (dialer.served === servedBefore)
+          for (const other of dialer.waiting.keys()) if (other.wasQueued) this.#settle(other, result)
       } else if (this.#isWaiting(ticket)) this.#assign(ticket, result)
       else this.#onFree(result)
       endHandshake(!(result instanceof Error))
@@ -229,7 +230,7 @@ export class Pool {
     if (socket instanceof Socket) socket.unref()
     const siblings = this.#endLateness(socket)
     for (const free of [...(siblings ?? []), socket].filter(({ writable }) => writable)) {
-      const { urgent, ordinary } = this.#lanes
+      const { urgent, ordinary } = this.#dialers
       const [first] = (urgent.waiting.size > 0 ? urgent : ordinary).waiting.keys()
       if (first !== undefined) this.#assign(first, free)
       else if (this.#idle.length >= idleMax) free.destroy()
@@ -253,18 +254,18 @@ export class Pool {
     if (socket instanceof Socket) socket.ref()
     ticket.isReused = ticket.socket !== socket
     ticket.socket = socket
-    const lane = this.#lanes[ticket.lane]
-    lane.served++
-    lane.activeAt = this.#time.clock.now()
+    const dialer = this.#dialers[ticket.priority]
+    dialer.served++
+    dialer.activeAt = this.#time.clock.now()
     this.#settle(ticket, socket)
   }
 
   #isWaiting(ticket: Ticket): boolean {
-    return this.#lanes[ticket.lane].waiting.has(ticket)
+    return this.#dialers[ticket.priority].waiting.has(ticket)
   }
 
   #settle(ticket: Ticket, result: Duplex | Error): void {
-    const { waiting, undialed } = this.#lanes[ticket.lane]
+    const { waiting, undialed } = this.#dialers[ticket.priority]
     const deliver = waiting.get(ticket)
     waiting.delete(ticket)
     undialed.delete(ticket)

@@ -11,7 +11,7 @@
 // replaced. It stays open for its pending calls, and is used again if it responds before its replacement has opened.
 import { elapsedMs, setBackgroundTimer, systemClock, systemTimers } from '../runtime/clock.ts'
 import type { Instant, Time, Timer } from '../runtime/clock.ts'
-import { Addresses } from './endpoint.ts'
+import { Endpoints } from './endpoint.ts'
 import type { ExchangeCallbacks, QueuedExchange, RenewalHint } from './mux-connection.ts'
 import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
 import type { Credentials } from '../settings/credentials.ts'
@@ -28,7 +28,7 @@ import { isCertificateAlert } from './gateway-advice.ts'
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { Address } from './endpoint.ts'
+import type { Endpoint } from './endpoint.ts'
 import { MuxConnection, notOpened } from './mux-connection.ts'
 import { createTicket } from './pool.ts'
 import type { Ticket } from './pool.ts'
@@ -53,7 +53,7 @@ const multiplexedPath = /^\/v1\/(?:locks|sessions)(?:\/[\w%/?=&:.~!*'()+-]*)?$/
 
 /** Sends exchanges to one endpoint, over the multiplexed connection or plain HTTP. */
 class Transport {
-  readonly #address: Address
+  readonly #endpoint: Endpoint
   readonly #time: Time
   readonly #onHint: (hint: RenewalHint) => void
   /** The multiplexed connection, which is open or still opening. */
@@ -67,15 +67,15 @@ class Transport {
   /** When an open connection last stalled. */
   #stalledAt: Instant | null = null
 
-  constructor(address: Address, time: Time, onHint: (hint: RenewalHint) => void) {
+  constructor(endpoint: Endpoint, time: Time, onHint: (hint: RenewalHint) => void) {
     this.#onHint = onHint
-    this.#address = address
+    this.#endpoint = endpoint
     this.#time = time
   }
 
   /** Rejects with an ExchangeError. */
   exchange(request: ExchangeRequest): Promise<ExchangeResponse> {
-    const { credentials } = this.#address
+    const { credentials } = this.#endpoint
     if (!credentials.maySendTo(request.endpoint)) return Promise.reject(keyWithheld())
     return new Promise((response, fail) =>
       credentials.beforeRequest(() => {
@@ -90,7 +90,7 @@ class Transport {
   }
 
   #sendWithKey(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
-    const { credentials } = this.#address
+    const { credentials } = this.#endpoint
     const key = credentials.identity()
     // A connection is authenticated by the key that opened it, so a new key needs a new one. Pending calls still
     // finish.
@@ -128,7 +128,7 @@ class Transport {
       poll === undefined
         ? request
         : { ...request, body: poll.body, timeoutMs: Math.min(poll.timeoutMs, request.timeoutMs) }
-    exchangeOverHttp(sent, this.#address, this.#time).then(
+    exchangeOverHttp(sent, this.#endpoint, this.#time).then(
       (response) => callbacks.response(response),
       (error: ExchangeError) => callbacks.fail(error),
     )
@@ -137,7 +137,7 @@ class Transport {
   /** Sends later calls over a new connection. */
   #onStalled(connection: MuxConnection, { ticket, probe }: { ticket: Ticket; probe: () => void }): void {
     if (connection !== this.#connection) return
-    this.#address.pool.avoidNodeOf(ticket)
+    this.#endpoint.pool.avoidNodeOf(ticket)
     const now = this.#time.clock.now()
     if (connection.isOpen) this.#stalledAt = now
     const from = this.#stalledAt
@@ -152,7 +152,7 @@ class Transport {
   #probe(endpoint: string, retryUpgrade: (tookMs: number) => void, report: (hasResponded: boolean) => void): void {
     const { clock } = this.#time
     const from = clock.now()
-    exchangeOverHttp({ endpoint, method: 'GET', path: probePath, timeoutMs: openMs }, this.#address, this.#time).then(
+    exchangeOverHttp({ endpoint, method: 'GET', path: probePath, timeoutMs: openMs }, this.#endpoint, this.#time).then(
       () => retryUpgrade(elapsedMs({ from, to: clock.now() })),
       // A proxy may respond with its own page, or hang up. A slow node does neither.
       ({ kind, wasStale }: ExchangeError) => report(kind === 'bad_answer' || (kind === 'lost' && !wasStale)),
@@ -248,7 +248,7 @@ class Transport {
     const decline = (): void => {
       if (!isOpening) return
       isOpening = false
-      this.#address.pool.cancel(ticket)
+      this.#endpoint.pool.cancel(ticket)
       upgrade.destroy()
       if (this.#connection === connection) this.#fellBackAt = this.#time.clock.now()
       for (const { request, callbacks } of connection.takeUnsentCalls()) this.#sendPlain(request, callbacks)
@@ -273,7 +273,7 @@ class Transport {
   }
 
   #requestUpgrade(ticket: Ticket): ClientRequest {
-    const { send, hostHeader, credentials } = this.#address
+    const { send, hostHeader, credentials } = this.#endpoint
     const key = credentials.key()
     const headers = {
       host: hostHeader,
@@ -344,12 +344,12 @@ function retryOnKeyRotation(
 
 /** The clock, timers and connections that exchanges use. Simulations replace them. */
 export interface TransportDeps extends Time {
-  readonly addresses: Pick<Addresses, 'of' | 'close'>
+  readonly endpoints: Pick<Endpoints, 'of' | 'close'>
 }
 
 export function systemTransportDeps(credentials?: Credentials): TransportDeps {
   const time = { ...systemTimers, setBackgroundTimer, clock: systemClock }
-  return { ...time, addresses: new Addresses(time, credentials) }
+  return { ...time, endpoints: new Endpoints(time, credentials) }
 }
 
 /** The transports of one thread, one for each endpoint. */
@@ -371,13 +371,13 @@ export class Transports {
   /** Closes all connections. */
   close(): void {
     for (const transport of this.#transports.values()) transport.close()
-    this.#deps.addresses.close()
+    this.#deps.endpoints.close()
   }
 
   #transportTo(endpoint: string): Transport {
     const known = this.#transports.get(endpoint)
     if (known !== undefined) return known
-    const transport = new Transport(this.#deps.addresses.of(endpoint), this.#deps, (hint) => this.onHint(hint))
+    const transport = new Transport(this.#deps.endpoints.of(endpoint), this.#deps, (hint) => this.onHint(hint))
     this.#transports.set(endpoint, transport)
     return transport
   }

@@ -7,8 +7,9 @@ import { checkLockName, checkPrefix } from '../settings/options.ts'
 import { listenTo, Stopper } from '../runtime/stop-signal.ts'
 import type { StopSignal } from '../runtime/stop-signal.ts'
 import type { LeaderInfo } from '../types/locks.ts'
-import { firstHolders, Subscription } from '../calls/stream-reader.ts'
-import type { SubscriptionOptions } from '../calls/stream-reader.ts'
+import { StreamReader } from '../calls/stream-reader.ts'
+import type { StreamReaderOptions } from '../calls/stream-reader.ts'
+import { firstHolders } from './first-holders.ts'
 import type { ObserveOptions, WatchTarget, WatchEvent, WatchOptions } from '../types/events.ts'
 
 /** Throws `invalid_option` or `closed`. */
@@ -45,8 +46,8 @@ export function observe(
 }
 
 /** Subscribes to events, and reports a rejected key to `onTrouble`. */
-export function subscribe(context: ClientContext, options: SubscriptionOptions): Subscription {
-  return new Subscription(context, {
+export function subscribe(context: ClientContext, options: StreamReaderOptions): StreamReader {
+  return new StreamReader(context, {
     ...options,
     onKeyRejected: (error) =>
       context.options.onTrouble(

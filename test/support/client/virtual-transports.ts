@@ -1,7 +1,7 @@
 // The client's transports with real sockets and virtual timers. No timeout fires until the test lets time pass, so a stall
 // of the machine cannot overtake a response.
 import type { Test } from 'tap'
-import { Addresses, systemConnector } from '../../../src/client/connections/endpoint.ts'
+import { Endpoints, systemConnector } from '../../../src/client/connections/endpoint.ts'
 import { Transports } from '../../../src/client/connections/transport.ts'
 import type { Credentials } from '../../../src/client/settings/credentials.ts'
 import { VirtualEnvironment } from './virtual-environment.ts'
@@ -9,11 +9,11 @@ import { VirtualEnvironment } from './virtual-environment.ts'
 export function startTransports(t: Test, credentials?: Credentials) {
   const time = new VirtualEnvironment(() => 'silence')
   let dials = 0
-  const addresses = new Addresses(time, credentials, (...args) => {
+  const endpoints = new Endpoints(time, credentials, (...args) => {
     const connector = systemConnector(...args)
     return { ...connector, connect: () => (dials++, connector.connect()) }
   })
-  const transports = new Transports({ clock: time.clock, setTimer: time.setTimer.bind(time), addresses })
+  const transports = new Transports({ clock: time.clock, setTimer: time.setTimer.bind(time), endpoints })
   t.teardown(() => transports.close())
-  return { transports, time, addresses, dials: () => dials }
+  return { transports, time, endpoints, dials: () => dials }
 }

@@ -4,7 +4,7 @@
 import { backoffMs } from '../../runtime/backoff.ts'
 import { killTime, laterOf, leftMs, marginMs, suspensionCheckMs } from '../../runtime/clock.ts'
 import type { Action, FromRenewer, LeaseToRenew, LossReason } from './messages.ts'
-import { Endpoints } from '../../calls/router.ts'
+import { Router } from '../../calls/router.ts'
 import type { TakenGrant } from '../../calls/responses.ts'
 import type { Instant, Period } from '../../runtime/clock.ts'
 
@@ -14,10 +14,10 @@ export interface RenewalState {
   readonly renewals: Map<number, Renewal>
   /** Locks that were recently taken from sessions, by token. */
   readonly taken: Map<number, TakenLease>
-  readonly endpoints: Endpoints
+  readonly router: Router
   /**
    * The cluster that the user's thread uses, which has issued all leases; null if unknown. It differs from that of
-   * `endpoints` if only this thread has reached another cluster, as behind a load balancer that serves two.
+   * the router's if only this thread has reached another cluster, as behind a load balancer that serves two.
    */
   cluster: string | null
   readonly random: () => number
@@ -64,7 +64,7 @@ export function createRenewalState(setup: RenewerOptions): RenewalState {
     taken: new Map(),
     // Stay with the first endpoint: it is known to work, and its connection is open. Prefer members, because
     // a renewer that starts late cannot know which configured endpoints have been removed.
-    endpoints: new Endpoints(endpoints, {
+    router: new Router(endpoints, {
       followLeader,
       startIndex: 0,
       roundRobin: false,
@@ -83,8 +83,8 @@ export function createRenewalState(setup: RenewerOptions): RenewalState {
 }
 
 /** The cluster that renewals name, and whose responses count; null if unknown. */
-export function issuerOf({ cluster, endpoints }: RenewalState): string | null {
-  return cluster ?? endpoints.cluster
+export function issuerOf({ cluster, router }: RenewalState): string | null {
+  return cluster ?? router.cluster
 }
 
 export function leasesOf({ leases }: RenewalState, renewal: Renewal): readonly TrackedLease[] {

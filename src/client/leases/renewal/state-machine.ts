@@ -71,10 +71,10 @@ export function handleEvent(state: RenewalState, event: RenewalEvent, now: Insta
     case 'moved':
       if (event.cluster === issuerOf(state)) return
       state.cluster = event.cluster
-      state.endpoints.moveTo(event.cluster)
+      state.router.moveTo(event.cluster)
       return loseAll(state, now)
     case 'members':
-      return state.endpoints.setMembers(event.members)
+      return state.router.setMembers(event.members)
     case 'runOut': {
       const lease = state.leases.get(event.id)
       if (lease?.stage === 'held') lease.stage = 'running_out'
@@ -255,14 +255,14 @@ function sessionsDueSoon(state: RenewalState, first: TrackedLease, now: Instant)
 function endpointFor(state: RenewalState, lease: TrackedLease, now: Instant): string {
   const silent = lease.underWay > 0 ? lease.lastEndpoint : null
   if (silent !== null) {
-    state.endpoints.recordFailure(silent, now.monotonicMs)
+    state.router.recordFailure(silent, now.monotonicMs)
     for (const renewal of state.renewals.values()) {
       if (renewal.isSilent || !renewal.leases.includes(lease.id)) continue
       renewal.isSilent = true
       state.awaited--
     }
   }
-  return state.endpoints.next({ hops: 0, last: null, avoid: lease.lastEndpoint }, now.monotonicMs)
+  return state.router.next({ hops: 0, last: null, avoid: lease.lastEndpoint }, now.monotonicMs)
 }
 
 function callFor(leases: readonly TrackedLease[], { what }: TrackedLease): { path: string; body: unknown } {
@@ -286,9 +286,9 @@ function applyResult(state: RenewalState, event: Extract<RenewalEvent, { renewal
 
 function applyResponse(state: RenewalState, renewal: Renewal, response: NodeResponse, now: Instant): void {
   const cluster = issuerOf(state)
-  if (state.endpoints.isForeign(renewal.endpoint, response))
+  if (state.router.isForeign(renewal.endpoint, response))
     return scheduleRetry(state, renewal, leasesOf(state, renewal), 'the response came from another cluster', now)
-  if (cluster !== null && cluster !== state.endpoints.cluster) return loseAll(state, now)
+  if (cluster !== null && cluster !== state.router.cluster) return loseAll(state, now)
   const outcomeOf = readResponse(renewal, response)
   const renewed: LeaseRenewal[] = []
   const unanswered: TrackedLease[] = []
@@ -330,7 +330,7 @@ function applyResponse(state: RenewalState, renewal: Renewal, response: NodeResp
   if (renewed.some(({ taken }) => taken !== undefined))
     for (const lease of state.leases.values()) applyTaken(state, lease, now)
   if (unanswered.length > 0) return scheduleRetry(state, renewal, unanswered, why, now)
-  state.endpoints.recordResponse(renewal.endpoint, response)
+  state.router.recordResponse(renewal.endpoint, response)
 }
 
 function applyFailure(state: RenewalState, renewal: Renewal, failure: RenewalFailure, now: Instant): void {
@@ -357,7 +357,7 @@ function scheduleRetry(
   why: string,
   now: Instant,
 ): void {
-  state.endpoints.recordFailure(renewal.endpoint, now.monotonicMs)
+  state.router.recordFailure(renewal.endpoint, now.monotonicMs)
   const share = state.random()
   for (const lease of leases) if (isNewer(lease, renewal.sentAt)) noteFailure(lease, { why, share }, now)
 }

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert'
 import t from 'tap'
-import { EventParser } from '../../../../src/client/calls/stream-reader.ts'
+import { EventParser } from '../../../../src/client/calls/event-parser.ts'
 import { encodePage } from '../../../../src/http/events.ts'
 import { eventsOf } from '../../lockfsm/mirror.ts'
 import { Table } from '../../lockfsm/table.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { NodeMonitor } from '../../../../src/client/calls/node-prober.ts'
+import { NodeProber } from '../../../../src/client/calls/node-prober.ts'
 import { granted, problem, VirtualEnvironment } from '../../../support/client/virtual-environment.ts'
 import { Operations } from '../../../../src/client/calls/operations.ts'
 import { resolveOptions } from '../../../../src/client/settings/options.ts'
@@ -15,14 +15,14 @@ t.test('a probe on a stale connection is retried, unless no call is waiting any 
     [false, 1],
   ] as const) {
     const environment = new VirtualEnvironment(() => ({ fails: 'lost', wasStale: true, afterMs: 100 }))
-    const monitor = new NodeMonitor(environment, { origins: [] })
-    const watch = monitor.watch('http://a:7101', { waits: true, signal: undefined })
+    const prober = new NodeProber(environment, { origins: [] })
+    const watch = prober.watch('http://a:7101', { waits: true, signal: undefined })
     await environment.pass(250)
     t.equal(environment.sent.length, 1)
-    if (!waits) monitor.end(watch, false)
+    if (!waits) prober.end(watch, false)
     await environment.pass(400)
     t.equal(environment.sent.length, probes)
-    monitor.end(watch, false)
+    prober.end(watch, false)
   }
 })
 
@@ -70,10 +70,10 @@ t.test('a call stays with a node that responds to its probe just after another n
 
 t.test('a node is still probed after one of its two calls has ended', async (t) => {
   const environment = new VirtualEnvironment(() => ready)
-  const monitor = new NodeMonitor(environment, { origins: [] })
-  const watch = () => monitor.watch(a, { waits: true, signal: undefined })
+  const prober = new NodeProber(environment, { origins: [] })
+  const watch = () => prober.watch(a, { waits: true, signal: undefined })
   watch()
-  monitor.end(watch(), false)
+  prober.end(watch(), false)
   await environment.pass(250)
   t.match(environment.sent, [{ path: '/readyz' }])
 })

@@ -1,11 +1,12 @@
-// Tests subscriptions against nodes that the testing kit cannot simulate: a missing route, a restored cluster, and events
+// Tests the stream reader against nodes that the testing kit cannot simulate: a missing route, a restored cluster, and events
 // that arrive in separate chunks.
 import t from 'tap'
 import { ByteStream } from '../../../../src/client/connections/byte-stream.ts'
 import { HoldfastError } from '../../../../src/client/types/errors.ts'
 import { Stopper } from '../../../../src/client/runtime/stop-signal.ts'
-import { firstHolders, Subscription } from '../../../../src/client/calls/stream-reader.ts'
-import type { SubscriptionDeps } from '../../../../src/client/calls/stream-reader.ts'
+import { StreamReader } from '../../../../src/client/calls/stream-reader.ts'
+import type { StreamReaderDeps } from '../../../../src/client/calls/stream-reader.ts'
+import { firstHolders } from '../../../../src/client/recipes/first-holders.ts'
 import type { WatchTarget } from '../../../../src/client/types/events.ts'
 
 const notFound = new HoldfastError('not_found', '', { details: { status: 404 } })
@@ -15,7 +16,7 @@ const synced = (id: string): string => `id: ${id}\ndata: {"type":"synced"}\n\n`
 async function follow(watched: WatchTarget, answers: (string | Error)[]): Promise<readonly string[]> {
   const story: string[] = []
   const signal = new Stopper()
-  const parts: SubscriptionDeps = {
+  const parts: StreamReaderDeps = {
     environment: {
       random: () => 0,
       setTimer: (_delayMs, fire) => {
@@ -35,7 +36,7 @@ async function follow(watched: WatchTarget, answers: (string | Error)[]): Promis
       lock: () => Promise.reject(new Error('no read is needed')),
     },
   }
-  for await (const batch of new Subscription(parts, { watched, signal, onOutage: () => story.push('outage') }))
+  for await (const batch of new StreamReader(parts, { watched, signal, onOutage: () => story.push('outage') }))
     story.push(batch.map(({ type }) => type).join())
   return story
 }
@@ -80,15 +81,15 @@ const granted = eventOf('granted', 2, { queueLength: 0 })
 /** Returns the tokens that are reported for a lock with one waiter, until that waiter holds it. */
 async function holdersIn(
   later: readonly string[],
-  lock: SubscriptionDeps['operations']['lock'],
+  lock: StreamReaderDeps['operations']['lock'],
   signal = new Stopper(),
 ) {
   const chunks = [eventOf('held', 1, { queueLength: 1 }) + synced('c.1.0'), ...later].map((text) => Buffer.from(text))
   const events = async () => new ByteStream({ read: async () => chunks.shift() ?? null, close: () => {} })
   const environment = { random: () => 0, setTimer: () => ({ cancel: () => {} }) }
-  const subscription = new Subscription({ environment, operations: { events, lock } }, { watched: 'x', signal })
+  const reader = new StreamReader({ environment, operations: { events, lock } }, { watched: 'x', signal })
   const tokens: (number | null)[] = []
-  for await (const { holder } of firstHolders(subscription)) {
+  for await (const { holder } of firstHolders(reader)) {
     tokens.push(holder?.token ?? null)
     if (holder?.token === 2) break
   }

@@ -13,11 +13,11 @@ const html = '<html><body>502 Bad Gateway</body></html>'
 
 /** Returns a function that makes an exchange. Its timeouts fire only when the test advances its property `time`. */
 function start(t: Test) {
-  const { addresses, time } = startTransports(t)
+  const { endpoints, time } = startTransports(t)
   const exchange = (endpoint: string, more: Partial<ExchangeRequest> = {}) =>
     exchangeOverHttp(
       { endpoint, method: 'POST', path: '/v1/sessions', body: { ttlMs: 1000 }, timeoutMs: 20_000, ...more },
-      addresses.of(endpoint),
+      endpoints.of(endpoint),
       time,
     )
   return Object.assign(exchange, { time })

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http'
 import { connect } from 'node:net'
 import t from 'tap'
 import type { Test } from 'tap'
-import { Addresses } from '../../../../src/client/connections/endpoint.ts'
+import { Endpoints } from '../../../../src/client/connections/endpoint.ts'
 import { exchangeOverHttp } from '../../../../src/client/connections/exchange.ts'
 import type { ExchangeError, ExchangeRequest } from '../../../../src/client/connections/exchange.ts'
 import { createTicket, Pool } from '../../../../src/client/connections/pool.ts'
@@ -22,7 +22,7 @@ function start(t: Test, handshakeMs: (index: number) => number) {
   const server = createServer((_, response) => responses.push(response))
   server.keepAliveTimeout = 0
   const sockets: PipeEnd[] = []
-  const addresses = new Addresses(time, undefined, () => ({
+  const endpoints = new Endpoints(time, undefined, () => ({
     connected: 'connect',
     prepare: (proceed) => proceed(),
     avoid: () => {},
@@ -34,13 +34,13 @@ function start(t: Test, handshakeMs: (index: number) => number) {
       return near
     },
   }))
-  t.teardown(() => addresses.close())
-  const address = addresses.of(endpoint)
+  t.teardown(() => endpoints.close())
+  const parsed = endpoints.of(endpoint)
   const failures: ExchangeError[] = []
   const send = (more: Partial<ExchangeRequest> = {}) =>
     exchangeOverHttp(
       { endpoint, method: 'POST', path: '/v1/locks/a/acquire', timeoutMs: 8000, ...more },
-      address,
+      parsed,
       time,
     ).then(
       ({ status }) => status,
@@ -52,7 +52,7 @@ function start(t: Test, handshakeMs: (index: number) => number) {
     const response = await eventually(() => responses[index] ?? null)
     response.writeHead(status).end()
   }
-  return { time, pool: address.pool, sockets, failures, send, burst, respond }
+  return { time, pool: parsed.pool, sockets, failures, send, burst, respond }
 }
 
 t.test('L5 a burst shares the one connection that opens, and starts few handshakes', async (t) => {

@@ -197,9 +197,9 @@ t.test('an upgrade without a response does not keep the process alive', async (t
   })
   const program = `
     const { systemTransportDeps, Transports } = await import(${JSON.stringify(fromRoot('src/client/connections/transport.ts'))})
-    const { Addresses } = await import(${JSON.stringify(fromRoot('src/client/connections/endpoint.ts'))})
-    const withoutConnectTimeout = new Addresses({ ...systemTransportDeps(), setTimer: () => ({ cancel() {} }) })
-    const transports = new Transports({ ...systemTransportDeps(), addresses: withoutConnectTimeout })
+    const { Endpoints } = await import(${JSON.stringify(fromRoot('src/client/connections/endpoint.ts'))})
+    const withoutConnectTimeout = new Endpoints({ ...systemTransportDeps(), setTimer: () => ({ cancel() {} }) })
+    const transports = new Transports({ ...systemTransportDeps(), endpoints: withoutConnectTimeout })
     const { status } = await transports.exchange(${JSON.stringify({ ...openSession, endpoint: server.url })})
     console.log(status)`
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program])

@@ -1,7 +1,7 @@
 // Tests partition groups through the client. partitions-property.slow.test.ts covers balance and safety under faults.
 import t from 'tap'
 import { once } from 'node:events'
-import { RetryingCall } from '../../../../src/client/calls/call.ts'
+import { Call } from '../../../../src/client/calls/call.ts'
 import type { PartitionList, PartitionWork, PartitionWorker } from '../../../../src/client/index.ts'
 import { gate } from '../../../support/client/client-world.ts'
 import { eventBlocker } from '../../../support/client/event-blocker.ts'
@@ -544,7 +544,7 @@ t.test('keys that are limited to the prefix of the group suffice, and a missing 
 t.test('a settled group sends nothing but renewals', async (t) => {
   const { cluster, join } = await groupOf(t)
   await cluster.untilBalanced([join('a', 8), join('b', 8)])
-  const attempts = t.capture(RetryingCall.prototype, 'attempt', Reflect.get(RetryingCall.prototype, 'attempt'))
+  const attempts = t.capture(Call.prototype, 'attempt', Reflect.get(Call.prototype, 'attempt'))
   await cluster.advance(120_000)
   await cluster.client().inspect('x')
   t.same(

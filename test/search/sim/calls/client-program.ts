@@ -1,6 +1,6 @@
 // A program that runs the real lock client in a simulated process, on the simulation's connections.
 import { assert } from '../../../../src/base/assert.ts'
-import type { Address } from '../../../../src/client/connections/endpoint.ts'
+import type { Endpoint } from '../../../../src/client/connections/endpoint.ts'
 import { exchangeOverHttp, ExchangeError } from '../../../../src/client/connections/exchange.ts'
 import type { ExchangeResponse, ExchangeRequest } from '../../../../src/client/connections/exchange.ts'
 import { Transports } from '../../../../src/client/connections/transport.ts'
@@ -141,10 +141,10 @@ export class ClientProgram {
   #exchanges(thread: VirtualProcess): { readonly exchange: Exchange; readonly exchanges: Transports } {
     const { network, proxy, isUnmultiplexed } = this.#deps
     const deps = network.depsFor(thread, proxy)
-    const { addresses } = deps
-    for (const endpoint of this.#deps.endpoints) this.#watchQueue(thread, endpoint, addresses.of(endpoint))
+    const { endpoints } = deps
+    for (const endpoint of this.#deps.endpoints) this.#watchQueue(thread, endpoint, endpoints.of(endpoint))
     const exchanges = new Transports(deps)
-    const alone: Exchange = (request) => exchangeOverHttp(request, addresses.of(request.endpoint), deps)
+    const alone: Exchange = (request) => exchangeOverHttp(request, endpoints.of(request.endpoint), deps)
     const exchange: Exchange = isUnmultiplexed ? alone : (request) => exchanges.exchange(request)
     return {
       exchange: this.lateResponses.delaying(thread, (request) => this.#watch(thread, request, exchange)),
@@ -152,9 +152,9 @@ export class ClientProgram {
     }
   }
 
-  #watchQueue(thread: VirtualProcess, endpoint: string, address: Address): void {
-    const sendUnwatched = address.send
-    const send: Address['send'] = (options, ticket) => {
+  #watchQueue(thread: VirtualProcess, endpoint: string, parsed: Endpoint): void {
+    const sendUnwatched = parsed.send
+    const send: Endpoint['send'] = (options, ticket) => {
       const sent = sendUnwatched(options, ticket)
       for (const [request, call] of this.#open) {
         const isSameCall = call.thread === thread && request.endpoint === endpoint && request.path === options.path
@@ -162,7 +162,7 @@ export class ClientProgram {
       }
       return sent
     }
-    Object.assign(address, { send })
+    Object.assign(parsed, { send })
   }
 
   async #watch(thread: VirtualProcess, request: ExchangeRequest, exchange: Exchange): Promise<ExchangeResponse> {

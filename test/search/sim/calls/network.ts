@@ -1,6 +1,6 @@
 // The simulated network between clients and nodes. A client's pool opens its connections here. They may pass
 // through a proxy that does not support the upgrade to a multiplexed connection.
-import { Addresses } from '../../../../src/client/connections/endpoint.ts'
+import { Endpoints } from '../../../../src/client/connections/endpoint.ts'
 import type { TransportDeps } from '../../../../src/client/connections/transport.ts'
 import type { Member } from '../../../../src/testing/member.ts'
 import type { Random } from '../../../support/random.ts'
@@ -55,13 +55,13 @@ export class ClientNetwork {
   depsFor(client: VirtualProcess, proxy: ProxyBehavior): TransportDeps {
     const clock = { now: () => ({ monotonicMs: client.now(), sinceBootMs: null }) }
     const setTimer: TransportDeps['setTimer'] = (delayMs, fire) => client.setTimer(delayMs, fire)
-    const addresses = new Addresses({ clock, setTimer }, new Credentials(), ({ host, port }) => ({
+    const endpoints = new Endpoints({ clock, setTimer }, new Credentials(), ({ host, port }) => ({
       connected: 'connect',
       prepare: (proceed) => proceed(),
       connect: () => this.#dial(client, proxy, `http://${host}:${port}`),
       avoid: () => {},
     }))
-    return { clock, setTimer, addresses }
+    return { clock, setTimer, endpoints }
   }
 
   /** Closes the connections of a terminated process, as the kernel does. */
