@@ -16,7 +16,7 @@ import type { StopSignal } from '../runtime/stop-signal.ts'
 import { describeCertificateError, isUntrusted } from '../../tls/certificate-errors.ts'
 
 /** The value of `Holdfast-Api`, which marks a client library. */
-export const clientApiVersion = '6'
+export const clientApiVersion = '7'
 
 export interface ExchangeRequest {
   /** `http://host:port` or `https://host:port`, and perhaps a path prefix. */
