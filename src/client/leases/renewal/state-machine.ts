@@ -6,8 +6,8 @@
 // a different endpoint or connection, and each response counts from when its own request was sent. Only a response that
 // names the same session or token moves a deadline, and never earlier.
 //
-// The renewer does not follow `renewInMs`. A fixed interval is never much later, cannot spin, and lets sessions
-// share a request.
+// The renewer uses a fixed interval instead of `renewInMs`, as docs/guides/writing-a-client.md allows. It is later by at
+// most 1% of the TTL, cannot spin, and lets sessions share a request.
 import {
   becomesLate,
   cutShort,
