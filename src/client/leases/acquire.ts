@@ -9,6 +9,7 @@ import { HoldfastError, isHoldfastError, lockLost } from '../types/errors.ts'
 import type { Nested } from './scope.ts'
 import type { AcquireOptions, AdoptOptions, OnLost, TryAcquireOptions } from '../types/locks.ts'
 import { elapsedMs, marginMs } from '../runtime/clock.ts'
+import type { Instant } from '../runtime/clock.ts'
 import type { ClientContext } from './context.ts'
 import { HeldGroup } from './group.ts'
 import type { LeaseEvents } from './held-lease.ts'
@@ -26,12 +27,14 @@ export const waitDefaultMs = 60_000
 export interface InternalAcquireOptions extends AcquireOptions, Pick<AcquireRequest, 'others'> {
   /** The caller's `waitMs`, if `waitMs` is only what remains of it. */
   readonly totalWaitMs?: number | undefined
+  /** When the application asked for the lock, if that was before this acquire. */
+  readonly requestedAt?: Instant | undefined
 }
 
 /** Tracks how much of `waitMs` remains across the retries of one acquire. */
 export class WaitBudget {
+  readonly beganAt: Instant
   readonly #context: ClientContext
-  readonly #began
   readonly #waitMs: number
   readonly #limitMs: number
 
@@ -40,7 +43,7 @@ export class WaitBudget {
     { waitMs = waitDefaultMs, timeoutMs = context.options.timeoutMs }: Pick<AcquireOptions, 'waitMs' | 'timeoutMs'>,
   ) {
     this.#context = context
-    this.#began = context.environment.clock.now()
+    this.beganAt = context.environment.clock.now()
     this.#waitMs = waitMs
     this.#limitMs = waitMs + timeoutMs
   }
@@ -60,7 +63,7 @@ export class WaitBudget {
   }
 
   #elapsedMs(): number {
-    return elapsedMs({ from: this.#began, to: this.#context.environment.clock.now() })
+    return elapsedMs({ from: this.beganAt, to: this.#context.environment.clock.now() })
   }
 }
 
@@ -107,6 +110,7 @@ function acquireGrant<Taken>(
   const { onLost = defaults.onLost, timeoutMs } = options
   const ttlMs = ttlWithin(options.ttlMs ?? defaults.ttlMs, options)
   const wait = new WaitBudget(context, options)
+  const { requestedAt = wait.beganAt } = options
   return scope.run(options.signal, async (signal) => {
     for (;;) {
       const granted = await sendAcquire(context, options, { lock: name, ttlMs, waitMs: wait.attemptMs, signal })
@@ -115,7 +119,7 @@ function acquireGrant<Taken>(
         validity = await renewedValidity(context, { lock: name, granted, signal, timeoutMs })
       if (validity !== null && !isMaxHoldSpent(context, granted, ttlMs)) {
         const hold = (grant: GrantInfo): HeldLock => holdWithoutSession(context, grant, validity)
-        return handOver(holdEach(name, granted, { ttlMs, withinMs: ttlMs, onLost }, hold))
+        return handOver(holdEach(name, granted, { ttlMs, withinMs: ttlMs, onLost, requestedAt }, hold))
       }
       resources.endInBackground({ what: 'lock', name, ttlMs }, (end) =>
         operations.releaseUnused({ ...end, lock: name, granted }),
@@ -192,18 +196,19 @@ interface Holding {
   /** The TTL, capped at the maximum hold time. */
   readonly withinMs: number
   readonly onLost: OnLost
+  readonly requestedAt: Instant
 }
 
 /** Calls `hold` for each lock of the grant, and returns the lock objects. */
 export function holdEach(
   name: string,
   granted: LockGrant,
-  { ttlMs, withinMs, onLost }: Holding,
+  { ttlMs, withinMs, onLost, requestedAt }: Holding,
   hold: (grant: GrantInfo) => HeldLock,
 ): HeldLocks {
   const { token, cluster, mode, fence, sequence, run, others, sentAt, maxValidForMs } = granted
   const maxHold = maxValidForMs === undefined ? null : { from: sentAt, ms: maxValidForMs, ttlMs: withinMs }
-  const first = { name, token, cluster, mode, fence, sequence, ttlMs, run, onLost, maxHold }
+  const first = { name, token, cluster, mode, fence, sequence, ttlMs, run, onLost, requestedAt, maxHold }
   const locks: [HeldLock, ...HeldLock[]] = [hold(first)]
   for (const other of others) locks.push(hold({ ...first, name: other.lock, token: other.token, fence: other.token }))
   return locks
@@ -235,6 +240,7 @@ export function adoptLock(
 ): Promise<HeldLock> {
   const { operations, scope, options: defaults } = context
   const { ttlMs = defaults.ttlMs, onLost = defaults.onLost, timeoutMs } = options
+  const requestedAt = context.environment.clock.now()
   return scope.run(options.signal, async (signal) => {
     const { cluster, ...validity } = await operations.renewLock({ lock: name, token, ttlMs, signal, timeoutMs })
     const holder = await operations.holder(name, token, { signal, timeoutMs, cluster })
@@ -245,7 +251,7 @@ export function adoptLock(
     const mode = holder.mode === 'resting' ? 'exclusive' : holder.mode
     const { sequence, fence = mode === 'exclusive' ? token : null } = holder
     const run = heldRunIn(holder)
-    const grant = { name, token, cluster, mode, fence, sequence, ttlMs, run, onLost, maxHold }
+    const grant = { name, token, cluster, mode, fence, sequence, ttlMs, run, onLost, requestedAt, maxHold }
     return holdWithoutSession(context, grant, validity)
   })
 }
@@ -304,14 +310,16 @@ const maxDefaultMs = 5000
 export async function tryWithBackoff<Taken>(
   { environment, scope }: Pick<ClientContext, 'environment' | 'scope'>,
   options: Pick<TryAcquireOptions, 'retry' | 'signal'>,
-  acquire: () => Promise<Taken>,
+  acquire: (requestedAt: Instant) => Promise<Taken>,
 ): Promise<Taken | null> {
   const { attempts = 1, minMs = minDefaultMs, maxMs = Math.max(minMs, maxDefaultMs) } = options.retry ?? {}
   const backoff = { firstMs: minMs, maxMs }
   const isHeld = (error: unknown): boolean => isHoldfastError(error) && error.code === 'lock_held'
   const shouldRetry = (error: unknown, failures: number): boolean => isHeld(error) && failures < attempts
+  const requestedAt = environment.clock.now()
+  const attempt = (): Promise<Taken> => acquire(requestedAt)
   try {
-    return await scope.run(options.signal, (signal) => retry(environment, { backoff, signal, shouldRetry }, acquire))
+    return await scope.run(options.signal, (signal) => retry(environment, { backoff, signal, shouldRetry }, attempt))
   } catch (error) {
     if (isHeld(error) || (isHoldfastError(error) && error.code === 'already_done')) return null
     throw error

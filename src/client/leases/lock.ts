@@ -68,6 +68,8 @@ export interface GrantInfo {
   readonly ttlMs: number
   readonly run: HeldRun | null
   readonly onLost: OnLost
+  /** When the application asked for the lock. */
+  readonly requestedAt: Instant
   /** With a maximum hold time: the period beyond which no renewal extends the grant, and the TTL within it. */
   readonly maxHold: (Period & { readonly ttlMs: number }) | null
 }
@@ -112,7 +114,7 @@ export class HeldLock extends HeldLease implements ClientLock, OpenResource {
     this.#context = context
     this.#grant = grant
     this.#keeper = keeper
-    this.#publishEnd = publishGrant(grant)
+    this.#publishEnd = publishGrant(grant, context.environment.clock)
     context.ownLocks.add(this)
     this.renewBy((events) => keeper.hold(events, validity))
     this.#maxHoldLimit = this.#limitHoldTime(grant)

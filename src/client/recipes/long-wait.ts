@@ -44,7 +44,13 @@ export function acquireInDedicatedSession(
         signal,
       } as const
       const session = await HeldSession.open(context, settings, onOpened)
-      const remainder = { ...options, waitMs: wait.attemptMs, totalWaitMs: options.waitMs, signal }
+      const remainder = {
+        ...options,
+        waitMs: wait.attemptMs,
+        totalWaitMs: options.waitMs,
+        requestedAt: wait.beganAt,
+        signal,
+      }
       return session.take(name, remainder).catch((error: unknown) => {
         session.closeInBackground()
         throw error

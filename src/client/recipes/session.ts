@@ -173,8 +173,8 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
 
   async tryAcquire(name: string, options: InSession<TryAcquireOptions> = {}): Promise<ClientLock | null> {
     checkCall('session.tryAcquire', name, options)
-    return tryWithBackoff({ ...this.#context, scope: this.#scope }, options, () =>
-      this.take(name, { ...options, waitMs: 0 }),
+    return tryWithBackoff({ ...this.#context, scope: this.#scope }, options, (requestedAt) =>
+      this.take(name, { ...options, waitMs: 0, requestedAt }),
     )
   }
 
@@ -257,6 +257,7 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
     const { waitMs = waitDefaultMs, timeoutMs } = options
     const { id: session, ttlMs } = this
     const context = this.#context
+    const { requestedAt = context.environment.clock.now() } = options
     const cluster = this.#cluster
     const onLost = this.#isDedicated ? (options.onLost ?? context.options.onLost) : this.#lossAction
     const withinMs = ttlWithin(ttlMs, options)
@@ -293,7 +294,7 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
         return held
       }
       this.#taken.grantedSince(lostBefore)
-      return handOver(holdEach(name, granted, { ttlMs, withinMs, onLost }, hold))
+      return handOver(holdEach(name, granted, { ttlMs, withinMs, onLost, requestedAt }, hold))
     })
   }
 

@@ -4,9 +4,10 @@
 import { channel, tracingChannel } from 'node:diagnostics_channel'
 import type { TracingChannel } from 'node:diagnostics_channel'
 import type { Mode } from '../../base/enums.ts'
-import { monotonicMs } from '../../base/real-timers.ts'
 import type { HoldfastError } from '../types/errors.ts'
 import type { HeldRun } from '../types/status.ts'
+import { elapsedMs } from './clock.ts'
+import type { Clock, Instant } from './clock.ts'
 
 /** The fields that the messages of all tracing channels have. */
 export interface TraceMessage {
@@ -50,10 +51,13 @@ export interface GrantMessage {
   readonly token: number
   /** The mode in which the lock was granted. */
   readonly mode: Mode
+  /** The time from the start of the acquire until the grant, including retries. */
+  readonly waitedMs: number
 }
 
 /** The message of the channel `holdfast:release`. */
 export interface ReleaseMessage extends GrantMessage {
+  /** The time since the grant. */
   readonly heldMs: number
 }
 
@@ -103,18 +107,23 @@ export function publishRequest<Result>(path: string, send: () => Result): Result
 /** Publishes the end of a grant: a loss if there is an error, and otherwise a release. Only the first call counts. */
 export type PublishEnd = (loss: HoldfastError | null) => void
 
+interface Grant extends Pick<GrantMessage, 'token' | 'mode'> {
+  readonly name: string
+  readonly requestedAt: Instant
+}
+
 /** Publishes a grant. Returns null if there is no subscriber, in which case its end is not published either. */
-export function publishGrant(held: { readonly name: string } & Omit<GrantMessage, 'lock'>): PublishEnd | null {
+export function publishGrant({ name, token, mode, requestedAt }: Grant, clock: Clock): PublishEnd | null {
   const { grant, release, loss } = channels
   if (!grant.hasSubscribers && !release.hasSubscribers && !loss.hasSubscribers) return null
-  const granted: GrantMessage = { lock: held.name, token: held.token, mode: held.mode }
-  const grantedAtMs = monotonicMs()
+  const grantedAt = clock.now()
+  const granted: GrantMessage = { lock: name, token, mode, waitedMs: elapsedMs({ from: requestedAt, to: grantedAt }) }
   grant.publish(granted)
   let hasEnded = false
   return (error) => {
     if (hasEnded) return
     hasEnded = true
-    const ended: ReleaseMessage = { heldMs: monotonicMs() - grantedAtMs, ...granted }
+    const ended: ReleaseMessage = { heldMs: elapsedMs({ from: grantedAt, to: clock.now() }), ...granted }
     if (error === null) release.publish(ended)
     else loss.publish({ error, ...ended } satisfies LossMessage)
   }

@@ -3,7 +3,7 @@ import { subscribe, tracingChannel, unsubscribe } from 'node:diagnostics_channel
 import { once } from 'node:events'
 import t from 'tap'
 import type { Test } from 'tap'
-import type { LossMessage } from '../../../../src/client/index.ts'
+import type { GrantMessage, LossMessage } from '../../../../src/client/index.ts'
 import { TestCluster } from '../../../../src/testing/index.ts'
 
 /** Starts a cluster, and records each grant, release and loss as one line. */
@@ -57,6 +57,37 @@ t.test('every way to lose a lock publishes one loss, and no release', async (t) 
     ...['grant found-at-release', 'loss found-at-release broken', 'grant handed-over', 'loss handed-over revoked'],
     ...['grant cut-off', 'loss cut-off'],
   ])
+})
+
+t.test('a grant has the whole wait of its call, across retries and sessions', async (t) => {
+  const { cluster, client } = await observe(t)
+  const other = cluster.client()
+  const session = await client.session()
+  const retry = { attempts: 100, minMs: 100, maxMs: 100 }
+  const acquires = {
+    plain: (name: string) => client.acquire(name),
+    multiLock: (name: string) => client.acquireAll([name]),
+    retried: (name: string) => client.tryAcquire(name, { retry }),
+    inSession: (name: string) => session.acquire(name),
+    retriedInSession: (name: string) => session.tryAcquire(name, { retry }),
+    inDedicatedSession: (name: string) => client.acquire(name, { waitMs: Infinity }),
+  }
+  const waitedSeconds = new Map<string, number>()
+  const listener = (message: unknown): void => {
+    const { lock, waitedMs } = message as GrantMessage
+    waitedSeconds.set(lock, Math.floor(waitedMs / 1000))
+  }
+  subscribe('holdfast:grant', listener)
+  t.teardown(() => unsubscribe('holdfast:grant', listener))
+  for (const [name, acquire] of Object.entries(acquires)) {
+    const held = await other.acquire(name)
+    t.equal(waitedSeconds.get(name), 0)
+    const granted = acquire(name)
+    await cluster.advance(2000)
+    await held.release()
+    await (await cluster.until<{ release(): Promise<unknown> } | null>(granted))?.release()
+    t.equal(waitedSeconds.get(name), 2, name)
+  }
 })
 
 t.test('waits, work, scheduled attempts and partitions are published on tracing channels', async (t) => {
