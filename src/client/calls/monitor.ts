@@ -1,8 +1,8 @@
 // Reports to `onTrouble` that no endpoint is responding, long before any call times out, and that the outage has ended.
 //
-// The start needs no timer, because a failing call makes an attempt every few seconds. But no call may show the end: the
-// last one may have failed, or may be a long poll that gets no response for a minute. After it has reported an outage,
-// the monitor therefore probes the nodes itself.
+// The start needs no timer, because a failing call or renewal makes an attempt every few seconds. But no call may show
+// the end: the last one may have failed, or may be a long poll that gets no response for a minute. After it has reported
+// an outage, the monitor therefore probes the nodes itself.
 import { elapsedMs } from '../runtime/clock.ts'
 import type { Instant, Timer } from '../runtime/clock.ts'
 import type { StopSignal } from '../runtime/stop-signal.ts'

@@ -75,6 +75,8 @@ export interface LeaseManager {
   setMembers(members: string): void
   /** Called when the renewer learns of other members. */
   onMembers?: (members: string) => void
+  /** Called about once a second while renewals find no usable node, and with null when they have found one again. */
+  onReachability?: (failure: string | null) => void
   /** Renews the leases that the hint names immediately. */
   hint(hint: RenewalHint): void
   /** Forgets all leases, except those that were left to expire. */
@@ -124,6 +126,7 @@ const reconnectBackoff = { firstMs: 100, maxMs: 10_000 }
 
 export class RenewingLeaseManager implements LeaseManager {
   onMembers?: (members: string) => void
+  onReachability?: (failure: string | null) => void
   readonly #deps: LeaseManagerDeps
   /** The latest member list, for a renewer that starts later. */
   #members: string | null = null
@@ -353,6 +356,9 @@ export class RenewingLeaseManager implements LeaseManager {
       case 'members':
         this.#members = message.members
         this.onMembers?.(message.members)
+        return
+      case 'reachability':
+        this.onReachability?.(message.failure)
         return
       case 'revoked':
         this.#find(message.id)?.lease.revoked?.(message.reason)

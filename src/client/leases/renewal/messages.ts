@@ -48,6 +48,8 @@ export type ToRenewer =
 export type FromRenewer =
   | MembersChanged
   | { readonly kind: 'renewed'; readonly sentAt: Instant; readonly leases: readonly LeaseRenewal[] }
+  /** Renewals find no usable node, and `failure` says why; or with null, they have found one again. */
+  | { readonly kind: 'reachability'; readonly failure: string | null }
   /** The lease is still held, but its renewals are failing. */
   | { readonly kind: 'late'; readonly id: number; readonly why: string | null }
   /** The lease was revoked. It is held until its current deadline, which no renewal extends. */

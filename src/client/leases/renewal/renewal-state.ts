@@ -16,8 +16,8 @@ export interface RenewalState {
   readonly taken: Map<number, TakenLease>
   readonly router: Router
   /**
-   * The cluster that the user's thread uses, which has issued all leases; null if unknown. It differs from that of
-   * the router's if only this thread has reached another cluster, as behind a load balancer that serves two.
+   * The cluster that the user's thread uses, which has issued all leases; null if unknown. It differs from the
+   * router's if only this thread has reached another cluster, as behind a load balancer that serves two.
    */
   cluster: string | null
   readonly random: () => number
@@ -30,6 +30,8 @@ export interface RenewalState {
   due: TrackedLease[]
   /** The period during which no scan is needed unless an event arrives; null if a scan is needed now. */
   quiet: Period | null
+  /** The pause after the last report of a failure; null if a node has served a renewal since. */
+  reportPause: Period | null
 }
 
 export interface Renewal {
@@ -79,6 +81,7 @@ export function createRenewalState(setup: RenewerOptions): RenewalState {
     awaited: 0,
     due: [],
     quiet: null,
+    reportPause: null,
   }
 }
 
@@ -110,6 +113,22 @@ export function scheduleScan(state: RenewalState, lease: TrackedLease, now: Inst
 /** The minimum interval between scans. It grows with the number of leases, because scanning 100,000 is slow. */
 export function scanIntervalMs({ leases }: RenewalState): number {
   return Math.floor(leases.size / 1000)
+}
+
+const reportPauseMs = 1000
+
+/** Tells the user's thread of a failed renewal, so that it notices an outage even if it makes no calls itself. */
+export function reportFailure(state: RenewalState, failure: string, now: Instant): void {
+  if (state.reportPause !== null && leftMs(state.reportPause, now) > 0) return
+  state.reportPause = { from: now, ms: reportPauseMs }
+  state.actions.push(notify({ kind: 'reachability', failure }))
+}
+
+/** Tells the user's thread that the failures have ended, if it was told of any. */
+export function reportSuccess(state: RenewalState): void {
+  if (state.reportPause === null) return
+  state.reportPause = null
+  state.actions.push(notify({ kind: 'reachability', failure: null }))
 }
 
 export function lose(state: RenewalState, lease: TrackedLease, why: LossReason): Action {

@@ -25,12 +25,15 @@ import {
   noteRenewed,
   noteSent,
   notify,
+  reportFailure,
+  reportSuccess,
   scanIntervalMs,
   scheduleScan,
   startRenewing,
 } from './renewal-state.ts'
 import { areSessionsRenewed, isGrantRenewed, isSessionRenewed, parseProblem } from '../../calls/responses.ts'
 import type { TakenGrant } from '../../calls/responses.ts'
+import { reportsDenial } from '../../connections/exchange.ts'
 import type { ExchangeResponse } from '../../connections/exchange.ts'
 import type {
   Action,
@@ -256,6 +259,7 @@ function endpointFor(state: RenewalState, lease: TrackedLease, now: Instant): st
   const silent = lease.underWay > 0 ? lease.lastEndpoint : null
   if (silent !== null) {
     state.router.recordFailure(silent, now.monotonicMs)
+    reportFailure(state, `${silent}: no response to a renewal`, now)
     for (const renewal of state.renewals.values()) {
       if (renewal.isSilent || !renewal.leases.includes(lease.id)) continue
       renewal.isSilent = true
@@ -287,7 +291,13 @@ function applyResult(state: RenewalState, event: Extract<RenewalEvent, { renewal
 function applyResponse(state: RenewalState, renewal: Renewal, response: NodeResponse, now: Instant): void {
   const cluster = issuerOf(state)
   if (state.router.isForeign(renewal.endpoint, response))
-    return scheduleRetry(state, renewal, leasesOf(state, renewal), 'the response came from another cluster', now)
+    return scheduleRetry(
+      state,
+      renewal,
+      leasesOf(state, renewal),
+      { why: 'the response came from another cluster' },
+      now,
+    )
   if (cluster !== null && cluster !== state.router.cluster) return loseAll(state, now)
   const outcomeOf = readResponse(renewal, response)
   const renewed: LeaseRenewal[] = []
@@ -329,13 +339,15 @@ function applyResponse(state: RenewalState, renewal: Renewal, response: NodeResp
   // Queue these losses after the renewal message, so that the user's thread reports the reason given in the renewal.
   if (renewed.some(({ taken }) => taken !== undefined))
     for (const lease of state.leases.values()) applyTaken(state, lease, now)
-  if (unanswered.length > 0) return scheduleRetry(state, renewal, unanswered, why, now)
+  if (unanswered.length > 0)
+    return scheduleRetry(state, renewal, unanswered, { why, isDenial: reportsDenial(response.body) }, now)
   state.router.recordResponse(renewal.endpoint, response)
+  reportSuccess(state)
 }
 
 function applyFailure(state: RenewalState, renewal: Renewal, failure: RenewalFailure, now: Instant): void {
   const leases = leasesOf(state, renewal)
-  if (!failure.wasStale) return scheduleRetry(state, renewal, leases, failure.why, now)
+  if (!failure.wasStale) return scheduleRetry(state, renewal, leases, failure, now)
   for (const lease of leases) if (isNewer(lease, renewal.sentAt)) makeDue(lease, now)
 }
 
@@ -354,12 +366,14 @@ function scheduleRetry(
   state: RenewalState,
   renewal: Renewal,
   leases: readonly TrackedLease[],
-  why: string,
+  { why, isDenial = false }: { readonly why: string; readonly isDenial?: boolean },
   now: Instant,
 ): void {
   state.router.recordFailure(renewal.endpoint, now.monotonicMs)
   const share = state.random()
-  for (const lease of leases) if (isNewer(lease, renewal.sentAt)) noteFailure(lease, { why, share }, now)
+  const retried = leases.filter((lease) => isNewer(lease, renewal.sentAt))
+  for (const lease of retried) noteFailure(lease, { why, share }, now)
+  if (retried.length > 0 && !isDenial) reportFailure(state, `${renewal.endpoint}: ${why}`, now)
 }
 
 export type ResponseBody = Pick<ExchangeResponse, 'status' | 'body'>

@@ -22,6 +22,8 @@ export class RenewalHarness {
   readonly killedAt: number[] = []
   /** When leases were reported as late. */
   readonly lateAt: number[] = []
+  /** The reports of failing renewals, and null for each end of them. */
+  readonly failures: (string | null)[] = []
   /** The delay after which the renewal state machine last asked to be run again. */
   sleepMs = Infinity
   readonly state
@@ -64,6 +66,7 @@ export class RenewalHarness {
           break
         case 'tell':
           if (action.message.kind === 'late') this.lateAt.push(this.now)
+          else if (action.message.kind === 'reachability') this.failures.push(action.message.failure)
           else this.messages.push({ ...action.message, at: this.now })
           break
         case 'kill':
