@@ -11,9 +11,10 @@ import type { Router } from './router.ts'
 import { ExchangeError } from '../connections/exchange.ts'
 import { backgroundTimersOf } from './platform.ts'
 import type { Platform } from './platform.ts'
-import { isRecord } from '../types/shapes.ts'
+import { isReady } from './responses.ts'
 
-const reportAfterMs = 3000
+/** How long no node must have been usable to call it an outage. An election takes less. */
+export const outageAfterMs = 3000
 /** The pause between probes. It exceeds the backoff of a call, so the monitor sends nothing while a call is failing. */
 const probeIntervalMs = 1500
 const probeTimeoutMs = 2000
@@ -29,7 +30,7 @@ export interface MonitorDeps {
 export class Monitor {
   readonly #deps: MonitorDeps
   #failingSince: Instant | null = null
-  #wasReported = false
+  #isInOutage = false
   #nextProbe: Timer | null = null
   #probeCount = 0
 
@@ -37,11 +38,16 @@ export class Monitor {
     this.#deps = deps
   }
 
+  /** Whether an outage has been reported, and has not ended yet. */
+  get isInOutage(): boolean {
+    return this.#isInOutage
+  }
+
   /** Records that a node served a request. */
   recordSuccess(): void {
     this.#failingSince = null
-    if (!this.#wasReported) return
-    this.#wasReported = false
+    if (!this.#isInOutage) return
+    this.#isInOutage = false
     this.#nextProbe?.cancel()
     this.#deps.report({ kind: 'recovered', message: 'the cluster is responding again' })
   }
@@ -50,13 +56,13 @@ export class Monitor {
   recordFailure(why: string): void {
     const now = this.#deps.environment.clock.now()
     this.#failingSince ??= now
-    if (elapsedMs({ from: this.#failingSince, to: now }) < reportAfterMs) return
+    if (elapsedMs({ from: this.#failingSince, to: now }) < outageAfterMs) return
     this.#scheduleProbe()
-    if (this.#wasReported) return
-    this.#wasReported = true
+    if (this.#isInOutage) return
+    this.#isInOutage = true
     this.#deps.report({
       kind: 'unreachable',
-      message: `no node of the cluster has been available for ${reportAfterMs} ms: ${why}`,
+      message: `no node of the cluster has been available for ${outageAfterMs} ms: ${why}`,
     })
   }
 
@@ -75,7 +81,7 @@ export class Monitor {
     const endpoint = router.origins[this.#probeCount++ % router.origins.length]
     if (closed.aborted || endpoint === undefined) return
     if (await this.#isReady(endpoint)) this.recordSuccess()
-    else if (this.#wasReported && !closed.aborted) this.#scheduleProbe()
+    else if (this.#isInOutage && !closed.aborted) this.#scheduleProbe()
   }
 
   async #isReady(endpoint: string): Promise<boolean> {
@@ -84,7 +90,7 @@ export class Monitor {
       const request = { endpoint, method: 'GET', path: '/readyz', timeoutMs: probeTimeoutMs, signal } as const
       const { body, cluster } = await environment.exchange(request)
       const isForeign = cluster !== null && router.cluster !== null && cluster !== router.cluster
-      return isRecord(body) && body['ready'] === true && !isForeign
+      return isReady(body) && !isForeign
     } catch (error) {
       if (!(error instanceof ExchangeError)) throw error
       return false

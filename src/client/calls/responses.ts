@@ -137,6 +137,8 @@ export const isRepeatedRelease = (released: object): boolean => 'repeated' in re
 export const hasGivenUpRun = (released: object): boolean => 'givenUp' in released && released.givenUp === true
 /** Whether a release response says that a run was completed after its grant had ended. */
 export const hasCompletedRunLate = (released: object): boolean => 'late' in released && released.late === true
+/** Whether the body is that of a ready node's `/readyz`. */
+export const isReady = (body: unknown): body is object => isRecord(body) && body['ready'] === true
 export const isSessionOpened = acceptingApiType<Static<typeof api.OpenSessionResponse>>()(
   shapeOf({ session: isString, ttlMs: isCount, validForMs: isCount }),
 )

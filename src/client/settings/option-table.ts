@@ -199,6 +199,7 @@ const checkedCalls = {
   } satisfies Checks<PauseOptions>,
   resume: { ...call, exact: trueOrFalse } satisfies Checks<ResumeOptions>,
   listPauses: call,
+  isReachable: call,
   inspect: call,
   listLocks: call,
   leader: call,

@@ -198,6 +198,7 @@ t.test('every method that takes a lock has a row', async (t) => {
       'pause',
       'resume',
       'listPauses',
+      'isReachable',
       'runs',
       'retireSchedule',
       'retireGroup',

@@ -133,6 +133,7 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
   pause: (client, options) => client.pause('x*', options),
   resume: (client, options) => client.resume('x*', options),
   listPauses: (client, options) => client.listPauses(options),
+  isReachable: (client, options) => client.isReachable(options),
   inspect: (client, options) => client.inspect('x', options),
   listLocks: (client, options) => client.listLocks('x', options).next(),
   leader: (client, options) => client.leader('x', options),

@@ -4,7 +4,7 @@ import type { LockClient } from '../../../../src/client/lock-client.ts'
 import type { LockSession } from '../../../../src/client/types/locks.ts'
 import type { Holder } from './holder.ts'
 
-type Reading = 'runs' | 'inspect' | 'listLocks' | 'listPauses' | 'leader' | 'observe' | 'watch'
+type Reading = 'runs' | 'inspect' | 'listLocks' | 'listPauses' | 'leader' | 'observe' | 'watch' | 'isReachable'
 type Operating = 'revoke' | 'break' | 'pause' | 'resume' | 'retireSchedule' | 'retireGroup'
 type Closing = 'close' | 'closed' | symbol
 export type ClientMethod = Exclude<keyof LockClient, Reading | Operating | Closing>
