@@ -126,7 +126,7 @@ func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 	for {
 		c.lag.probe() // An outdated lag could end the lock at once.
 		a.body.RequestID = rand.Text()
-		grants, err := a.request(ctx)
+		grants, err := a.requestGrants(ctx)
 		rejection := asAPIError(err)
 		if a.session != nil && ctx.Err() == nil && rejection.endsSession() {
 			a.session.lease.loseUnlessFinished(rejection.endedBy, rejection.Detail)
@@ -149,8 +149,8 @@ func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 
 var errLateGrant = errors.New("holdfast: the grant arrived too late to be used")
 
-// request makes one request, and prepares its grants for the work.
-func (a *acquisition) request(ctx context.Context) (grants []*grant, err error) {
+// requestGrants makes one request, and prepares its grants for the work.
+func (a *acquisition) requestGrants(ctx context.Context) (grants []*grant, err error) {
 	var noticeBefore *lossNotice
 	if a.session != nil {
 		noticeBefore = a.session.taken.latest.Load()
@@ -192,7 +192,7 @@ func (a *acquisition) isLate(g *grant) bool {
 func (a *acquisition) prepare(ctx context.Context, g *grant, mustConfirm bool) error {
 	c := a.client
 	if mustConfirm {
-		if _, err := c.transport.do(ctx, g.call("confirm", outcome{})); err != nil {
+		if _, err := c.transport.do(ctx, g.request("confirm", outcome{})); err != nil {
 			return err
 		}
 	}
@@ -206,7 +206,7 @@ func (c *Client) renewIfDue(ctx context.Context, g *grant) error {
 	if c.now().Before(g.lease.renewAt) {
 		return nil
 	}
-	resp, err := c.transport.do(ctx, g.call("renew", outcome{}))
+	resp, err := c.transport.do(ctx, g.request("renew", outcome{}))
 	if err == nil {
 		g.lease.extend(resp)
 	}
@@ -229,7 +229,7 @@ func (a *acquisition) poll(ctx context.Context) (*response, error) {
 		return r.RequestID == body.RequestID && (r.isQueued || len(r.Locks) == len(body.Locks))
 	}
 	for pollMax := a.firstPoll(); ; pollMax = longPoll {
-		acquire := &call{
+		acquire := &request{
 			method:   http.MethodPost,
 			path:     path + "/acquire",
 			name:     nameInPath,
@@ -302,7 +302,7 @@ func (a *acquisition) withdraw() <-chan struct{} {
 	}
 	a.mayExist = false
 	c := a.client
-	withdrawal := &call{
+	withdrawal := &request{
 		method:   http.MethodDelete,
 		path:     lockPath(a.name) + "/requests/" + a.body.RequestID,
 		matches:  func(r *response) bool { return r.State != "" },

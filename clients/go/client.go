@@ -59,10 +59,10 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 	config = config.withDefaults()
 	headers, headersErr := loadHeaders(config)
 	secret := describeSecret(config, headers)
-	origins, endpointsErr := parseEndpoints(config, secret)
+	endpoints, endpointsErr := parseEndpoints(config, secret)
 	running := newPhase()
 	key, keyErr := loadKey(running, config)
-	tlsConfig, tlsErr := loadTLS(config, origins)
+	tlsConfig, tlsErr := loadTLS(config, endpoints)
 	if err := cmp.Or(keyErr, headersErr, endpointsErr, tlsErr, inRange("Timeout", config.Timeout, time.Millisecond, day)); err != nil {
 		running.end()
 		return nil, fmt.Errorf("holdfast: %w", err)
@@ -81,16 +81,16 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 		waiting:  newPhase(),
 		closed:   make(chan struct{}),
 	}
-	router := newRouter(origins, config, secret != "", now, func(origin string) *endpoint {
-		return newEndpoint(origin, network, tlsConfig, c.lag, func() bool { return c.held.Load() > 0 })
+	router := newRouter(endpoints, config, secret != "", now, func(endpoint string) *pool {
+		return newPool(endpoint, network, tlsConfig, c.lag, func() bool { return c.held.Load() > 0 })
 	})
 	c.transport = &transport{router: router, throttle: newThrottle(), withdrawals: newThrottle(), lag: c.lag, key: key, headers: headers.lines, now: now, log: c.log}
 	return c, nil
 }
 
 // callWithin makes a call that fails with ErrUnavailable after the timeout.
-func (c *Client) callWithin(ctx context.Context, timeout time.Duration, call *call) (*response, error) {
+func (c *Client) callWithin(ctx context.Context, timeout time.Duration, req *request) (*response, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, ErrUnavailable)
 	defer cancel()
-	return c.transport.do(ctx, call)
+	return c.transport.do(ctx, req)
 }

@@ -118,27 +118,27 @@ func parseEndpoints(config Config, secret string) ([]string, error) {
 	if needsTLS || config.CAFile != "" || strings.Contains(strings.ToLower(list), "https://") {
 		scheme = "https"
 	}
-	var origins []string
+	var endpoints []string
 	for entry := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }) {
-		origin, err := parseEndpoint(entry, scheme)
+		endpoint, err := parseEndpoint(entry, scheme)
 		if err != nil {
 			return nil, fmt.Errorf("invalid endpoint %.80q: %w", entry, err)
 		}
-		if needsTLS && isCleartext(origin) {
-			return nil, fmt.Errorf("the endpoint %s would not use the TLS configuration: write https://", origin)
+		if needsTLS && isCleartext(endpoint) {
+			return nil, fmt.Errorf("the endpoint %s would not use the TLS configuration: write https://", endpoint)
 		}
-		if secret != "" && isCleartext(origin) && !strings.Contains(entry, "://") && !isLoopback(origin) {
+		if secret != "" && isCleartext(endpoint) && !strings.Contains(entry, "://") && !isLoopback(endpoint) {
 			return nil, fmt.Errorf("the endpoint %[1]q has no scheme, and %[2]s would be sent in clear text: "+
 				"write https://%[1]s, or http://%[1]s on a trusted network", entry, secret)
 		}
-		if !slices.Contains(origins, origin) {
-			origins = append(origins, origin)
+		if !slices.Contains(endpoints, endpoint) {
+			endpoints = append(endpoints, endpoint)
 		}
 	}
-	if len(origins) == 0 {
+	if len(endpoints) == 0 {
 		return nil, errors.New("no endpoints: set Endpoints or HOLDFAST_ENDPOINTS")
 	}
-	return origins, nil
+	return endpoints, nil
 }
 
 var (
@@ -188,7 +188,7 @@ func parseOrigin(address, defaultScheme string) string {
 	return fmt.Sprintf("%s://%s:%d", cmp.Or(m[1], defaultScheme), m[2], port)
 }
 
-func isCleartext(origin string) bool { return strings.HasPrefix(origin, "http:") }
+func isCleartext(endpoint string) bool { return strings.HasPrefix(endpoint, "http:") }
 
 func isLoopback(endpoint string) bool {
 	address, _ := cutPrefix(endpoint)
@@ -206,7 +206,7 @@ func loadKey(running context.Context, config Config) (keySource, error) {
 	case config.KeyFunc != nil && (config.Key != "" || config.KeyFile != ""):
 		return nil, errors.New("KeyFunc cannot be combined with Key or KeyFile")
 	case config.KeyFunc != nil:
-		return (&keyFetcher{fetch: config.KeyFunc, running: running, log: config.Logger}).key, nil
+		return (&keyFetcher{keyFunc: config.KeyFunc, running: running, log: config.Logger}).key, nil
 	case !config.hasKey():
 		return func(context.Context, time.Duration) (string, error) { return "", nil }, nil
 	case config.Key == "":

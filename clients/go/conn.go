@@ -19,9 +19,9 @@ type network struct {
 	dial   func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// A dialer opens connections to one origin.
-type dialer struct {
-	origin    string // with the path prefix of a gateway, if any
+// A connector opens connections to one endpoint.
+type connector struct {
+	endpoint  string // with the path prefix of a gateway, if any
 	network   network
 	tlsConfig func() *tls.Config // returns a copy
 	lag       *lagMeter
@@ -31,11 +31,11 @@ type dialer struct {
 }
 
 // connect tries each IP address until one accepts a connection.
-func (d *dialer) connect(ctx context.Context) (*conn, error) {
-	origin, prefix := cutPrefix(d.origin)
+func (cr *connector) connect(ctx context.Context) (*conn, error) {
+	origin, prefix := cutPrefix(cr.endpoint)
 	scheme, address, _ := strings.Cut(origin, "://")
 	host, port, _ := net.SplitHostPort(address) // An origin always has a port.
-	ips, err := d.resolve(ctx, host)
+	ips, err := cr.resolve(ctx, host)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (d *dialer) connect(ctx context.Context) (*conn, error) {
 	defer cancel()
 	// Some proxies do not match a host name that is followed by the default port.
 	c := &conn{host: strings.TrimSuffix(address, ":"+defaultPorts[scheme]), prefix: prefix}
-	first, count := d.first.Load(), uint32(len(ips))
+	first, count := cr.first.Load(), uint32(len(ips))
 	for i := range count {
 		c.ipIndex = (first + i) % count
 		timeout := maxPatience
@@ -52,7 +52,7 @@ func (d *dialer) connect(ctx context.Context) (*conn, error) {
 		}
 		dialing, cancel := context.WithTimeout(ctx, timeout)
 		began := time.Now()
-		c.socket, err = d.network.dial(dialing, "tcp", net.JoinHostPort(ips[c.ipIndex], port))
+		c.socket, err = cr.network.dial(dialing, "tcp", net.JoinHostPort(ips[c.ipIndex], port))
 		c.tcpHandshake = time.Since(began)
 		cancel()
 		if err == nil {
@@ -63,12 +63,12 @@ func (d *dialer) connect(ctx context.Context) (*conn, error) {
 		return nil, err
 	}
 	c.stream = c.socket
-	if !isCleartext(d.origin) {
-		config := d.tlsConfig()
+	if !isCleartext(cr.endpoint) {
+		config := cr.tlsConfig()
 		if config.ServerName == "" {
 			config.ServerName = host
 		}
-		socket := &handshakeSocket{Conn: c.socket, readDelay: d.lag.readDelay()}
+		socket := &handshakeSocket{Conn: c.socket, readDelay: cr.lag.readDelay()}
 		secure := tls.Client(socket, config)
 		if err := secure.HandshakeContext(ctx); err != nil {
 			c.close()
@@ -94,30 +94,30 @@ func (s *handshakeSocket) Write(message []byte) (int, error) {
 
 // resolve returns the host's IP addresses. If the lookup fails or is slow, it
 // returns the previous ones, and a late result serves the next connection.
-func (d *dialer) resolve(ctx context.Context, host string) ([]string, error) {
+func (cr *connector) resolve(ctx context.Context, host string) ([]string, error) {
 	var slow <-chan time.Time
-	if d.ips.Load() != nil {
+	if cr.ips.Load() != nil {
 		slow = time.After(minPatience / 2)
 	}
 	done := make(chan error, 1)
 	go func() {
 		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 		defer cancel()
-		ips, err := d.network.lookup(ctx, host)
+		ips, err := cr.network.lookup(ctx, host)
 		if err == nil {
 			slices.Sort(ips)
-			d.ips.Store(&ips)
+			cr.ips.Store(&ips)
 		}
 		done <- err
 	}()
 	select {
 	case err := <-done:
-		if d.ips.Load() == nil {
+		if cr.ips.Load() == nil {
 			return nil, err
 		}
 	case <-slow:
 	}
-	return *d.ips.Load(), nil
+	return *cr.ips.Load(), nil
 }
 
 // A conn is an HTTP/1.1 connection, which carries one request at a time.
@@ -140,7 +140,7 @@ type conn struct {
 // A route says which other connections may share the fate of one that fails.
 type route struct {
 	ipIndex    uint32
-	generation uint32 // the endpoint's, when the connection last proved to work
+	generation uint32 // the pool's, when the connection last proved to work
 	isPooled   bool   // whether it has been in the pool, where the peer may have closed it
 }
 
@@ -148,7 +148,7 @@ func (c *conn) close() { c.socket.Close() }
 
 // roundTrip sends a request, and passes the response to read. Unless read returns
 // an error, it must consume the whole body. The end of ctx closes the connection.
-func (c *conn) roundTrip(ctx context.Context, req request, read func(*http.Response) error) (err error) {
+func (c *conn) roundTrip(ctx context.Context, req httpRequest, read func(*http.Response) error) (err error) {
 	c.isReusable, c.wasUsed = false, true
 	stop := context.AfterFunc(ctx, c.close)
 	defer func() {
@@ -196,7 +196,8 @@ func mayBeIdleTimeout(resp *http.Response) bool {
 	return resp.StatusCode == http.StatusRequestTimeout || (resp.StatusCode == http.StatusBadRequest && resp.Close)
 }
 
-type request struct {
+// An httpRequest is what one attempt sends.
+type httpRequest struct {
 	method, path string
 	cluster, key string // may be ""
 	headers      string // the lines that all requests have
@@ -205,7 +206,7 @@ type request struct {
 }
 
 // encode needs no escaping, because all its parts are already escaped or validated.
-func (r request) encode(host, prefix string) []byte {
+func (r httpRequest) encode(host, prefix string) []byte {
 	b := make([]byte, 0, 256+len(r.path)+len(r.key)+len(r.headers)+len(r.body))
 	b = fmt.Appendf(b, "%s %s%s HTTP/1.1\r\nHost: %s\r\nHoldfast-Api: 7\r\n%s", r.method, prefix, r.path, host, r.headers)
 	if r.cluster != "" {

@@ -16,15 +16,15 @@ const (
 	dialRoundTrips = 4
 )
 
-// A lane queues the calls of one priority that wait for a connection to an endpoint,
-// and decides how many dials they get. The endpoint's mutex guards it.
+// A dialer queues the calls of one priority that wait for a connection to an endpoint,
+// and decides how many dials they get. The pool's mutex guards it.
 //
 // Handshakes make a slow node slower, so few run at once. But each waiter for a lock
 // needs its own connection, and at a round trip of 100 ms, four dials at a time would
 // reconnect a thousand in 50 seconds. The limit therefore grows for as long as more
 // dials do not make each of them slower. While completed calls keep the queue moving, only
 // the network's round trip justifies more than one, because even the fastest dial may be slow.
-type lane struct {
+type dialer struct {
 	queue     []*queuedClaim // the oldest call is first
 	servedAt  time.Time      // when a claim last got a connection
 	reusedAt  time.Time      // when that connection came from a completed call
@@ -33,13 +33,13 @@ type lane struct {
 	dials     int            // those that count toward the limit
 	redials   int            // how many failed dials may still be repeated
 	limit     int
-	fastest   time.Duration // the shortest dial since the lane was last idle
+	fastest   time.Duration // the shortest dial since the dialer was last idle
 	roundTrip time.Duration // the shortest TCP handshake since then
 }
 
 type queuedClaim struct {
 	claim
-	result chan dialResult // gets one element when the lane removes the claim
+	result chan dialResult // gets one element when the dialer removes the claim
 }
 
 type dialResult struct {
@@ -47,98 +47,98 @@ type dialResult struct {
 	err  error
 }
 
-func (l *lane) join(claim claim) *queuedClaim {
-	if len(l.queue) == 0 && l.dials == 0 {
-		l.limit, l.fastest, l.roundTrip = dialLimitMin, dialOverdue, dialOverdue
-		l.redials = 0
+func (d *dialer) join(claim claim) *queuedClaim {
+	if len(d.queue) == 0 && d.dials == 0 {
+		d.limit, d.fastest, d.roundTrip = dialLimitMin, dialOverdue, dialOverdue
+		d.redials = 0
 	}
-	position := len(l.queue)
-	for position > 0 && l.queue[position-1].callBegan.After(claim.callBegan) {
+	position := len(d.queue)
+	for position > 0 && d.queue[position-1].callBegan.After(claim.callBegan) {
 		position--
 	}
 	queued := &queuedClaim{claim, make(chan dialResult, 1)}
-	l.queue = slices.Insert(l.queue, position, queued)
-	l.undialed = min(l.undialed+1, len(l.queue))
+	d.queue = slices.Insert(d.queue, position, queued)
+	d.undialed = min(d.undialed+1, len(d.queue))
 	return queued
 }
 
 // leave fails a claim, unless it already has its result.
-func (l *lane) leave(queued *queuedClaim) {
-	if i := slices.Index(l.queue, queued); i >= 0 {
-		l.queue = slices.Delete(l.queue, i, i+1)
+func (d *dialer) leave(queued *queuedClaim) {
+	if i := slices.Index(d.queue, queued); i >= 0 {
+		d.queue = slices.Delete(d.queue, i, i+1)
 		queued.result <- dialResult{err: errSilent}
 	}
 }
 
 // serve gives the connection to the first claim, and reports whether there was one.
-func (l *lane) serve(c *conn) bool {
-	if len(l.queue) == 0 {
+func (d *dialer) serve(c *conn) bool {
+	if len(d.queue) == 0 {
 		return false
 	}
 	if c.hasCompletedCall {
-		l.reusedAt = time.Now()
+		d.reusedAt = time.Now()
 	}
-	l.queue[0].result <- dialResult{conn: c}
-	l.queue = l.queue[1:]
-	l.servedAt = time.Now()
+	d.queue[0].result <- dialResult{conn: c}
+	d.queue = d.queue[1:]
+	d.servedAt = time.Now()
 	return true
 }
 
 // fail ends all claims, which would otherwise learn only a few at a time that a node is down.
 // Just after a successful dial it repeats the failed one, as a load balancer has working nodes.
-func (l *lane) fail(err error) {
-	if l.redials > 0 {
-		l.redials--
-		l.undialed++
+func (d *dialer) fail(err error) {
+	if d.redials > 0 {
+		d.redials--
+		d.undialed++
 		return
 	}
-	for _, queued := range l.queue {
+	for _, queued := range d.queue {
 		queued.result <- dialResult{err: err}
 	}
-	l.queue = nil
+	d.queue = nil
 }
 
 // beginDial reports whether another dial is due, and counts it until endDial.
-func (l *lane) beginDial() bool {
-	if l.undialed == 0 || l.dials >= min(l.limit, len(l.queue)) {
+func (d *dialer) beginDial() bool {
+	if d.undialed == 0 || d.dials >= min(d.limit, len(d.queue)) {
 		return false
 	}
-	l.countDial()
+	d.countDial()
 	return true
 }
 
 // beginExtraDial allows a dial beyond the limit for the claim that has just joined, if nothing
 // has happened for as long as that claim can wait. The dials in progress may hang, and they
 // count for longer than a call with a short deadline lasts.
-func (l *lane) beginExtraDial(patience time.Duration) bool {
-	if time.Since(l.dialedAt) < patience || time.Since(l.servedAt) < patience {
+func (d *dialer) beginExtraDial(patience time.Duration) bool {
+	if time.Since(d.dialedAt) < patience || time.Since(d.servedAt) < patience {
 		return false
 	}
-	l.countDial()
+	d.countDial()
 	return true
 }
 
-func (l *lane) countDial() {
-	l.undialed--
-	l.dials++
-	l.dialedAt = time.Now()
+func (d *dialer) countDial() {
+	d.undialed--
+	d.dials++
+	d.dialedAt = time.Now()
 }
 
 // endDial adjusts the limit. The connection is nil if the dial has failed or is overdue.
-func (l *lane) endDial(took time.Duration, opened *conn) {
-	l.dials--
+func (d *dialer) endDial(took time.Duration, opened *conn) {
+	d.dials--
 	if opened != nil {
-		l.redials = l.limit
-		l.fastest = min(l.fastest, took)
-		l.roundTrip = min(l.roundTrip, opened.tcpHandshake)
+		d.redials = d.limit
+		d.fastest = min(d.fastest, took)
+		d.roundTrip = min(d.roundTrip, opened.tcpHandshake)
 	}
-	expected, lowest := 2*l.fastest, dialLimitMin
-	if time.Since(l.reusedAt) < took {
-		expected, lowest = dialRoundTrips*l.roundTrip, 1
+	expected, lowest := 2*d.fastest, dialLimitMin
+	if time.Since(d.reusedAt) < took {
+		expected, lowest = dialRoundTrips*d.roundTrip, 1
 	}
 	if opened != nil && took <= expected+dialJitter {
-		l.limit = min(l.limit+1, dialLimitMax)
+		d.limit = min(d.limit+1, dialLimitMax)
 	} else {
-		l.limit = max(l.limit-1, lowest)
+		d.limit = max(d.limit-1, lowest)
 	}
 }

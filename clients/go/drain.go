@@ -61,7 +61,7 @@ func (s *scheduler) serve(ctx context.Context) error {
 // awaitRun waits until the latest request has ended, for at most the drain time. The
 // work of earlier requests has returned, or has lost its lock.
 func (s *scheduler) awaitRun() {
-	c, r := s.client, s.request
+	c, r := s.client, s.latest
 	if r == nil {
 		return
 	}

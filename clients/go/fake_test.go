@@ -98,7 +98,7 @@ func (f *fakeCluster) client(config Config, nodes ...string) *Client {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	slices.SortFunc(c.transport.router.endpoints, func(a, b *endpoint) int { return strings.Compare(a.origin, b.origin) })
+	slices.SortFunc(c.transport.router.pools, func(a, b *pool) int { return strings.Compare(a.endpoint, b.endpoint) })
 	f.t.Cleanup(func() { _ = c.Close() })
 	return c
 }

@@ -36,7 +36,7 @@ func TestHungFilesBlockNoRequestAndFewGoroutines(t *testing.T) {
 	hangReads(t, headersFile)
 
 	for range 50 {
-		req, err := c.transport.newRequest(t.Context(), "GET", "/", "", time.Millisecond)
+		req, err := c.transport.newHTTPRequest(t.Context(), "GET", "/", "", time.Millisecond)
 		wantErr(t, err, nil)
 		wantEqual(t, "key", req.key, "hf_key")
 		wantText(t, req.headers, "X-Token: a")

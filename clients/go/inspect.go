@@ -115,7 +115,7 @@ func (c *Client) inspect(ctx context.Context, name string) (info LockInfo, err e
 	wasShared := false
 	const first = "?limit=" + pageMax
 	for query := first; ; {
-		page, err := read[lockPage](ctx, c, lockPageCall(name, query))
+		page, err := read[lockPage](ctx, c, lockPageRequest(name, query))
 		if err != nil {
 			return info, err
 		}
@@ -146,8 +146,8 @@ func (info *LockInfo) dropGrantedWaiters() {
 	info.MultiLockWaiters = slices.DeleteFunc(info.MultiLockWaiters, isGranted)
 }
 
-func lockPageCall(name, query string) *call {
-	return &call{method: http.MethodGet, path: lockPath(name) + query, name: name, matches: func(r *response) bool { return r.Lock != "" }}
+func lockPageRequest(name, query string) *request {
+	return &request{method: http.MethodGet, path: lockPath(name) + query, name: name, matches: func(r *response) bool { return r.Lock != "" }}
 }
 
 // List yields the locks whose names start with the prefix, in byte order of their names.
@@ -170,7 +170,7 @@ func (c *Client) list(ctx context.Context, prefix string, yield func(LockSummary
 	}
 	first := "/v1/locks?limit=" + pageMax + "&prefix=" + queryEscape(prefix)
 	for path := first; ; {
-		page, err := read[listPage](ctx, c, &call{method: http.MethodGet, path: path, matches: func(r *response) bool { return r.Locks != nil }})
+		page, err := read[listPage](ctx, c, &request{method: http.MethodGet, path: path, matches: func(r *response) bool { return r.Locks != nil }})
 		if err != nil {
 			return err
 		}
@@ -195,8 +195,8 @@ func (c *Client) list(ctx context.Context, prefix string, yield func(LockSummary
 }
 
 // read makes a call within the client's timeout, and decodes its response.
-func read[T any](ctx context.Context, c *Client, call *call) (result T, err error) {
-	resp, err := c.callWithin(ctx, c.timeout, call)
+func read[T any](ctx context.Context, c *Client, req *request) (result T, err error) {
+	resp, err := c.callWithin(ctx, c.timeout, req)
 	if err == nil {
 		err = json.Unmarshal(resp.content, &result)
 	}

@@ -13,20 +13,20 @@ import (
 // while that function fails or is slow. It has no mutex, because a goroutine that is
 // preempted would keep renewals waiting.
 type keyFetcher struct {
-	fetch    func(context.Context) (string, error)
-	running  context.Context // the client's, because a call can outlast the request that began it
+	keyFunc  func(context.Context) (string, error)
+	running  context.Context // the client's, because a fetch can outlast the request that began it
 	log      *slog.Logger
 	warnings rateLimit
-	latest   atomic.Pointer[keyCall] // nil after it has returned
+	latest   atomic.Pointer[keyFetch] // nil after it has returned
 	lastKey  atomic.Pointer[string]
 }
 
-// A keyCall is one call of the function.
-type keyCall struct {
+// A keyFetch is one invocation of the function.
+type keyFetch struct {
 	began time.Time
-	// Requests share the call until this time. It may never return, and another may succeed.
+	// Requests share the fetch until this time. It may never return, and another may succeed.
 	sharedUntil time.Time
-	overtaken   int // how many calls in a row had not returned when the next began
+	overtaken   int // how many fetches in a row had not returned when the next began
 
 	done chan struct{} // closed when key and err are set
 	key  string
@@ -38,15 +38,15 @@ func (f *keyFetcher) key(ctx context.Context, patience time.Duration) (string, e
 	if f.lastKey.Load() == nil {
 		patience = attemptTimeout
 	}
-	call := f.currentCall()
+	fetch := f.currentFetch()
 	var err error
 	select {
-	case <-call.done:
-		err = call.err
+	case <-fetch.done:
+		err = fetch.err
 		if err == nil {
-			return call.key, nil
+			return fetch.key, nil
 		}
-	case <-time.After(patience - time.Since(call.began)):
+	case <-time.After(patience - time.Since(fetch.began)):
 		err = fmt.Errorf("it did not return within %v", patience)
 	case <-ctx.Done():
 		err = ctx.Err()
@@ -62,36 +62,36 @@ func (f *keyFetcher) key(ctx context.Context, patience time.Duration) (string, e
 	return *previous, nil
 }
 
-// currentCall returns the call in progress, or begins one. It backs off while calls
+// currentFetch returns the fetch in progress, or begins one. It backs off while fetches
 // hang, because each of them keeps a goroutine.
-func (f *keyFetcher) currentCall() *keyCall {
+func (f *keyFetcher) currentFetch() *keyFetch {
 	for {
 		latest, now := f.latest.Load(), time.Now()
 		if latest != nil && now.Before(latest.sharedUntil) {
 			return latest
 		}
-		call := &keyCall{began: now, done: make(chan struct{})}
+		fetch := &keyFetch{began: now, done: make(chan struct{})}
 		if latest != nil {
-			call.overtaken = latest.overtaken + 1
+			fetch.overtaken = latest.overtaken + 1
 		}
-		call.sharedUntil = now.Add(backoff(call.overtaken, time.Second, attemptTimeout))
-		if f.latest.CompareAndSwap(latest, call) {
-			go f.run(call)
-			return call
+		fetch.sharedUntil = now.Add(backoff(fetch.overtaken, time.Second, attemptTimeout))
+		if f.latest.CompareAndSwap(latest, fetch) {
+			go f.run(fetch)
+			return fetch
 		}
 	}
 }
 
-func (f *keyFetcher) run(call *keyCall) {
+func (f *keyFetcher) run(fetch *keyFetch) {
 	ctx, cancel := context.WithTimeout(f.running, attemptTimeout)
 	defer cancel()
-	call.key, call.err = f.fetch(ctx)
-	if call.err == nil {
-		call.key, call.err = parseKey([]byte(call.key))
+	fetch.key, fetch.err = f.keyFunc(ctx)
+	if fetch.err == nil {
+		fetch.key, fetch.err = parseKey([]byte(fetch.key))
 	}
-	if call.err == nil {
-		f.lastKey.Store(&call.key)
+	if fetch.err == nil {
+		f.lastKey.Store(&fetch.key)
 	}
-	f.latest.CompareAndSwap(call, nil)
-	close(call.done)
+	f.latest.CompareAndSwap(fetch, nil)
+	close(fetch.done)
 }

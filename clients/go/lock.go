@@ -375,7 +375,7 @@ func (l *Lock) keepAlive(ctx context.Context) {
 
 func (l *Lock) renew(ctx context.Context) error {
 	c := l.client
-	resp, err := c.callWithin(ctx, l.grant.lease.deadline.Sub(c.now()), l.grant.call("renew", outcome{}))
+	resp, err := c.callWithin(ctx, l.grant.lease.deadline.Sub(c.now()), l.grant.request("renew", outcome{}))
 	// This check comes first, so that a late response cannot revive the lock.
 	l.check()
 	if err == nil {
@@ -427,8 +427,8 @@ func (l *Lock) releaseInBackground() error {
 	return err
 }
 
-func (l *Lock) backgroundRelease() *call {
-	release := l.grant.call("release", l.outcome)
+func (l *Lock) backgroundRelease() *request {
+	release := l.grant.request("release", l.outcome)
 	release.priority = background
 	return release
 }
@@ -464,14 +464,14 @@ func (l *Lock) release() error {
 			defer cancel()
 			select {
 			case <-l.finished:
-				_, _ = c.callWithin(ctx, c.timeout, l.grant.call("release", l.outcome)) // The loss is the result.
+				_, _ = c.callWithin(ctx, c.timeout, l.grant.request("release", l.outcome)) // The loss is the result.
 			case <-ctx.Done():
 			}
 		}
 		return loss
 	}
 
-	release, timeout := l.grant.call("release", l.outcome), c.timeout
+	release, timeout := l.grant.request("release", l.outcome), c.timeout
 	if errors.Is(l.stop.err, context.Canceled) && c.open.Err() == nil {
 		timeout = c.shutdownTimeout() // Close usually follows, with a wait of its own.
 	}

@@ -119,7 +119,7 @@ func testMultiLocks(t *testing.T, c *Client) {
 
 	err = c.WithLocks(t.Context(), names, func(ctx context.Context, multi *MultiLock) error {
 		// Another caller releases the second lock, which its next renewal finds out.
-		_, err := c.transport.do(ctx, multi.Locks()[1].grant.call("release", outcome{}))
+		_, err := c.transport.do(ctx, multi.Locks()[1].grant.request("release", outcome{}))
 		wantErr(t, err, nil)
 		_ = multi.Locks()[1].renew(t.Context())
 		wantErr(t, context.Cause(ctx), ErrLost)
@@ -188,9 +188,9 @@ func testSessions(t *testing.T, c *Client) {
 
 	// Another caller releases one lock, which the next renewal finds out.
 	taken := multi.Locks()[1]
-	_, err = c.transport.do(ctx, taken.grant.callWith("release", map[string]int64{"token": taken.Token()}))
+	_, err = c.transport.do(ctx, taken.grant.requestWith("release", map[string]int64{"token": taken.Token()}))
 	wantErr(t, err, nil)
-	resp, err := c.transport.do(ctx, s.lease.grant.call("renew", outcome{}))
+	resp, err := c.transport.do(ctx, s.lease.grant.request("renew", outcome{}))
 	wantErr(t, err, nil)
 	s.noteRenewal(resp)
 	wantLoss(t, multi.Err(), LostError{Lock: "billing/s/to", EndedBy: "released"})

@@ -20,7 +20,7 @@ func (c *Client) leader(ctx context.Context, name string) (*Holder, error) {
 		return nil, err
 	}
 	var page lockPage
-	resp, err := c.transport.do(ctx, lockPageCall(name, ""))
+	resp, err := c.transport.do(ctx, lockPageRequest(name, ""))
 	if err == nil {
 		err = json.Unmarshal(resp.content, &page)
 	}
@@ -90,12 +90,12 @@ func (t *transport) events(ctx context.Context, path string) iter.Seq[string] {
 		silence := time.AfterFunc(silenceMax, cancel)
 		defer silence.Stop()
 
-		req, err := t.newRequest(streaming, http.MethodGet, path, "", maxPatience)
+		req, err := t.newHTTPRequest(streaming, http.MethodGet, path, "", maxPatience)
 		if err != nil {
 			return
 		}
-		e, _ := t.router.pick(nil)
-		conn, err := e.get(streaming, claim{patience: maxPatience, callBegan: time.Now()})
+		p, _ := t.router.pick(nil)
+		conn, err := p.get(streaming, claim{patience: maxPatience, callBegan: time.Now()})
 		if err != nil {
 			return
 		}
@@ -103,9 +103,9 @@ func (t *transport) events(ctx context.Context, path string) iter.Seq[string] {
 		wantsMore := true
 		err = conn.roundTrip(streaming, req, func(resp *http.Response) error {
 			if resp.StatusCode != http.StatusOK {
-				t.log.Warn("holdfast: cannot stream events", "endpoint", e.origin, "status", resp.StatusCode)
+				t.log.Warn("holdfast: cannot stream events", "endpoint", p.endpoint, "status", resp.StatusCode)
 			}
-			_, isOurs := t.router.learn(e.origin, resp.Header)
+			_, isOurs := t.router.learn(p.endpoint, resp.Header)
 			for lines := bufio.NewScanner(resp.Body); isOurs && wantsMore && lines.Scan(); silence.Reset(silenceMax) {
 				silence.Stop() // The consumer may be slow.
 				if event, ok := strings.CutPrefix(lines.Text(), "event:"); ok {
@@ -115,8 +115,8 @@ func (t *transport) events(ctx context.Context, path string) iter.Seq[string] {
 			return io.ErrUnexpectedEOF
 		})
 		if wantsMore && ctx.Err() == nil && !errors.Is(err, errStale) {
-			e.doubt(conn.route, streaming.Err() == nil)
-			t.router.failOver(e)
+			p.doubt(conn.route, streaming.Err() == nil)
+			t.router.failOver(p)
 		}
 	}
 }

@@ -56,16 +56,16 @@ func TestBusyNodeGetsFewHandshakesAtOnce(t *testing.T) {
 
 func TestWhileCallsCompleteOnlyDistanceJustifiesConcurrentDials(t *testing.T) {
 	for roundTrip, want := range map[time.Duration]int{time.Millisecond: 1, 100 * time.Millisecond: 14} {
-		var l lane
+		var d dialer
 		for range 100 {
-			l.join(claim{})
+			d.join(claim{})
 		}
 		for range 10 {
-			l.beginDial()
-			l.serve(&conn{hasCompletedCall: true})
-			l.endDial(300*time.Millisecond, &conn{tcpHandshake: roundTrip})
+			d.beginDial()
+			d.serve(&conn{hasCompletedCall: true})
+			d.endDial(300*time.Millisecond, &conn{tcpHandshake: roundTrip})
 		}
-		wantEqual(t, "limit", l.limit, want)
+		wantEqual(t, "limit", d.limit, want)
 	}
 }
 
@@ -74,14 +74,14 @@ func TestConnectionRecordsItsRoundTripAndWhetherItsCallIsComplete(t *testing.T) 
 		simulate(t, func(t *testing.T, f *fakeCluster) {
 			f.delayDials(100 * time.Millisecond)
 			f.fail(status, "", always)
-			c, err := f.client(Config{}, "a").transport.router.endpoints[0].connect(t.Context())
+			c, err := f.client(Config{}, "a").transport.router.pools[0].connect(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer c.close()
 			wantEqual(t, "TCP handshake", c.tcpHandshake, 100*time.Millisecond)
 
-			req := request{method: http.MethodGet, path: "/v1/locks/a"}
+			req := httpRequest{method: http.MethodGet, path: "/v1/locks/a"}
 			err = c.roundTrip(t.Context(), req, func(resp *http.Response) error { return resp.Body.Close() })
 			wantEqual(t, "error", err, nil)
 			wantEqual(t, "call is complete", c.hasCompletedCall, want)
@@ -90,18 +90,18 @@ func TestConnectionRecordsItsRoundTripAndWhetherItsCallIsComplete(t *testing.T) 
 }
 
 func TestNodeThatDiesAfterADialFailsTheQueueAfterFewRedials(t *testing.T) {
-	var l lane
+	var d dialer
 	for range 100 {
-		l.join(claim{})
+		d.join(claim{})
 	}
-	l.beginDial()
-	l.endDial(time.Millisecond, &conn{})
+	d.beginDial()
+	d.endDial(time.Millisecond, &conn{})
 	for range dialLimitMin {
-		l.fail(syscall.ECONNREFUSED)
+		d.fail(syscall.ECONNREFUSED)
 	}
-	wantEqual(t, "claims after the last redial has begun", len(l.queue), 100)
-	l.fail(syscall.ECONNREFUSED)
-	wantEqual(t, "claims after it has failed", len(l.queue), 0)
+	wantEqual(t, "claims after the last redial has begun", len(d.queue), 100)
+	d.fail(syscall.ECONNREFUSED)
+	wantEqual(t, "claims after it has failed", len(d.queue), 0)
 }
 
 func TestDeadNodeBehindALoadBalancerDelaysNoCall(t *testing.T) {
@@ -138,7 +138,7 @@ func TestThousandDistantWaitersLeaveADeadNodeInTime(t *testing.T) {
 	const roundTrip = 100 * time.Millisecond
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client(Config{}, "a", "b")
-		c.transport.router.endpoints[0].network.lookup = func(ctx context.Context, _ string) ([]string, error) {
+		c.transport.router.pools[0].network.lookup = func(ctx context.Context, _ string) ([]string, error) {
 			sleep(ctx, roundTrip)
 			return []string{"down"}, nil
 		}
@@ -154,7 +154,7 @@ func TestThousandDistantWaitersLeaveADeadNodeInTime(t *testing.T) {
 func TestAllCallsLeaveANodeWhoseDialsHang(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client(Config{}, "a", "b")
-		c.transport.router.endpoints[0].network.lookup = func(ctx context.Context, _ string) ([]string, error) { return nil, hang(ctx) }
+		c.transport.router.pools[0].network.lookup = func(ctx context.Context, _ string) ([]string, error) { return nil, hang(ctx) }
 		f.fail(http.StatusLocked, "lock_held", always)
 		f.startWaiters(c, 100)
 		advance(maxPatience)
@@ -212,7 +212,7 @@ func TestSlowResponsesCostNoConnection(t *testing.T) {
 func TestOvertakenConnectionIsNotUsedAgain(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client(Config{}, "a-b")
-		c.transport.router.endpoints[0].first.Store(0)
+		c.transport.router.pools[0].first.Store(0)
 		f.delayResponses(3*time.Second, at("a"))
 		for range 3 {
 			wantErr(t, c.WithLock(t.Context(), "lock", succeed, TTL(time.Second)), nil)

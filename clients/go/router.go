@@ -22,13 +22,13 @@ type router struct {
 	followLeader  bool
 	needsTLS      bool // whether a learned address must prove its identity
 	now           clock
-	newEndpoint   func(origin string) *endpoint
+	newPool       func(endpoint string) *pool
 
 	cluster atomic.Value // a string, which every check of a lock reads without the mutex
 
 	mu sync.Mutex
 	// Each call starts at the first endpoint.
-	endpoints []*endpoint
+	pools     []*pool
 	votes     map[string]string // the cluster of each configured endpoint
 	members   []string
 	refreshAt time.Time // when the member list is old
@@ -37,31 +37,31 @@ type router struct {
 	membersHeader, leaderHeader string
 }
 
-func newRouter(origins []string, config Config, hasSecret bool, now clock, newEndpoint func(string) *endpoint) *router {
+func newRouter(endpoints []string, config Config, hasSecret bool, now clock, newPool func(string) *pool) *router {
 	// A path prefix shows that the client is behind a gateway, which it must not leave for an advertised address.
-	isDirect := !slices.ContainsFunc(origins, hasPathPrefix)
+	isDirect := !slices.ContainsFunc(endpoints, hasPathPrefix)
 	r := &router{
-		configured:    origins,
+		configured:    endpoints,
 		followMembers: !config.IgnoreMembers && isDirect,
 		followLeader:  !config.IgnoreLeader,
-		needsTLS:      hasSecret || !slices.ContainsFunc(origins, isCleartext),
+		needsTLS:      hasSecret || !slices.ContainsFunc(endpoints, isCleartext),
 		now:           now,
-		newEndpoint:   newEndpoint,
+		newPool:       newPool,
 		votes:         map[string]string{},
 	}
 	// Clients start at different nodes, which spreads the load.
-	for _, i := range rand.Perm(len(origins)) {
-		r.endpoints = append(r.endpoints, newEndpoint(origins[i]))
+	for _, i := range rand.Perm(len(endpoints)) {
+		r.pools = append(r.pools, newPool(endpoints[i]))
 	}
 	return r
 }
 
-// pick returns the best endpoint that a call has not tried, and the number of endpoints.
-func (r *router) pick(tried []*endpoint) (e *endpoint, count int) {
+// pick returns the pool of the best endpoint that a call has not tried, and the number of endpoints.
+func (r *router) pick(tried []*pool) (p *pool, count int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	i := slices.IndexFunc(r.endpoints, func(e *endpoint) bool { return !slices.Contains(tried, e) })
-	return r.endpoints[max(i, 0)], len(r.endpoints)
+	i := slices.IndexFunc(r.pools, func(p *pool) bool { return !slices.Contains(tried, p) })
+	return r.pools[max(i, 0)], len(r.pools)
 }
 
 // clusterID returns the ID of the cluster in use, or "" if it is unknown.
@@ -72,39 +72,39 @@ func (r *router) clusterID() string {
 
 // replace records that a call began at one endpoint, and was completed by another.
 // A failure alone changes nothing, because the other endpoints may be worse.
-func (r *router) replace(first, better *endpoint) {
+func (r *router) replace(first, better *pool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if first != better && r.endpoints[0] == first {
-		r.move(first.origin, len(r.endpoints)-1)
-		r.move(better.origin, 0)
+	if first != better && r.pools[0] == first {
+		r.move(first.endpoint, len(r.pools)-1)
+		r.move(better.endpoint, 0)
 	}
 }
 
 // failOver makes calls try an endpoint last.
-func (r *router) failOver(failed *endpoint) {
+func (r *router) failOver(failed *pool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.move(failed.origin, len(r.endpoints)-1)
+	r.move(failed.endpoint, len(r.pools)-1)
 }
 
 // learn reads the headers of a response. It returns the ID of the cluster in
 // use, and whether the response came from that cluster.
-func (r *router) learn(origin string, header http.Header) (cluster string, ok bool) {
+func (r *router) learn(endpoint string, header http.Header) (cluster string, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	cluster = header.Get("Holdfast-Cluster")
-	if slices.Contains(r.configured, origin) {
+	if slices.Contains(r.configured, endpoint) {
 		if cluster == "" { // Some proxies strip the header.
 			return r.clusterID(), true
 		}
-		r.vote(origin, cluster)
+		r.vote(endpoint, cluster)
 	}
 	if cluster != r.clusterID() {
 		return "", false
 	}
 	if list := header.Get("Holdfast-Members"); r.followMembers && list != "" && list != r.membersHeader {
-		if members := r.parseMembers(list); r.members != nil || slices.Contains(members, origin) {
+		if members := r.parseMembers(list); r.members != nil || slices.Contains(members, endpoint) {
 			r.setMembers(list, members)
 		}
 	}
@@ -121,8 +121,8 @@ func (r *router) learn(origin string, header http.Header) (cluster string, ok bo
 
 // vote switches to another cluster once most configured endpoints belong to it,
 // because a restore creates a new cluster at the same addresses.
-func (r *router) vote(origin, cluster string) {
-	r.votes[origin] = cluster
+func (r *router) vote(endpoint, cluster string) {
+	r.votes[endpoint] = cluster
 	votes := 0
 	for _, vote := range r.votes {
 		if vote == cluster {
@@ -138,9 +138,9 @@ func (r *router) vote(origin, cluster string) {
 func (r *router) parseMembers(list string) (members []string) {
 	const membersMax = 16
 	for address := range strings.SplitSeq(list, ",") {
-		origin := parseOrigin(address, "http")
-		if origin != "" && len(members) < membersMax && (!r.needsTLS || !isCleartext(origin)) {
-			members = append(members, origin)
+		endpoint := parseOrigin(address, "http")
+		if endpoint != "" && len(members) < membersMax && (!r.needsTLS || !isCleartext(endpoint)) {
+			members = append(members, endpoint)
 		}
 	}
 	return members
@@ -149,31 +149,31 @@ func (r *router) parseMembers(list string) (members []string) {
 // setMembers adds the new members. It drops former ones, or tries them last if
 // they are configured.
 func (r *router) setMembers(header string, members []string) {
-	for _, origin := range members {
-		if r.index(origin) < 0 {
-			r.endpoints = append(r.endpoints, r.newEndpoint(origin))
+	for _, endpoint := range members {
+		if r.index(endpoint) < 0 {
+			r.pools = append(r.pools, r.newPool(endpoint))
 		}
 	}
-	for _, e := range slices.Clone(r.endpoints) {
-		if slices.Contains(r.members, e.origin) && !slices.Contains(members, e.origin) {
-			r.move(e.origin, len(r.endpoints)-1)
-			if !slices.Contains(r.configured, e.origin) {
-				r.endpoints = r.endpoints[:len(r.endpoints)-1]
-				e.close()
+	for _, p := range slices.Clone(r.pools) {
+		if slices.Contains(r.members, p.endpoint) && !slices.Contains(members, p.endpoint) {
+			r.move(p.endpoint, len(r.pools)-1)
+			if !slices.Contains(r.configured, p.endpoint) {
+				r.pools = r.pools[:len(r.pools)-1]
+				p.close()
 			}
 		}
 	}
 	r.membersHeader, r.members = header, members
 }
 
-func (r *router) index(origin string) int {
-	return slices.IndexFunc(r.endpoints, func(e *endpoint) bool { return e.origin == origin })
+func (r *router) index(endpoint string) int {
+	return slices.IndexFunc(r.pools, func(p *pool) bool { return p.endpoint == endpoint })
 }
 
-func (r *router) move(origin string, to int) {
-	if i := r.index(origin); i >= 0 {
-		e := r.endpoints[i]
-		r.endpoints = slices.Insert(slices.Delete(r.endpoints, i, i+1), to, e)
+func (r *router) move(endpoint string, to int) {
+	if i := r.index(endpoint); i >= 0 {
+		p := r.pools[i]
+		r.pools = slices.Insert(slices.Delete(r.pools, i, i+1), to, p)
 	}
 }
 
@@ -199,7 +199,7 @@ func (r *router) claimRefresh() bool {
 func (r *router) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, e := range r.endpoints {
-		e.close()
+	for _, p := range r.pools {
+		p.close()
 	}
 }

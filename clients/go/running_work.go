@@ -8,12 +8,12 @@ import (
 	"sync"
 )
 
-// runningWork has the calls of a client's work that have not returned.
+// runningWork has the invocations of a client's work that have not returned.
 type runningWork struct {
-	calls sync.Map // has each *runningCall as a key
+	invocations sync.Map // has each *invocation as a key
 }
 
-type runningCall struct {
+type invocation struct {
 	goroutine goroutineID
 	session   *Session // of the locks, or nil
 	locks     []*Lock
@@ -26,15 +26,15 @@ func (w *runningWork) add(locks ...*Lock) (remove func()) {
 
 // addIn is like add, and also accepts a callback that has no lock yet.
 func (w *runningWork) addIn(session *Session, locks ...*Lock) (remove func()) {
-	call := &runningCall{currentGoroutine(), session, locks}
-	w.calls.Store(call, nil)
-	return func() { w.calls.Delete(call) }
+	inv := &invocation{currentGoroutine(), session, locks}
+	w.invocations.Store(inv, nil)
+	return func() { w.invocations.Delete(inv) }
 }
 
 // locks returns the locks that are still renewed for their work.
 func (w *runningWork) locks() (held []*Lock) {
-	for call := range w.calls.Range {
-		held = append(held, renewedAmong(call.(*runningCall).locks)...)
+	for inv := range w.invocations.Range {
+		held = append(held, renewedAmong(inv.(*invocation).locks)...)
 	}
 	return held
 }
@@ -50,9 +50,9 @@ func renewedAmong(locks []*Lock) (renewed []*Lock) {
 
 // locksIn returns the locks, even lost ones, under which the work of a session is running.
 func (w *runningWork) locksIn(s *Session) (locks []*Lock) {
-	for key := range w.calls.Range {
-		if call := key.(*runningCall); call.session == s {
-			locks = append(locks, call.locks...)
+	for key := range w.invocations.Range {
+		if inv := key.(*invocation); inv.session == s {
+			locks = append(locks, inv.locks...)
 		}
 	}
 	return locks
@@ -69,26 +69,26 @@ func (w *runningWork) await(ctx context.Context) {
 }
 
 // includesCaller reports whether this goroutine is running work.
-func (w *runningWork) includesCaller() bool { return len(w.callsOfCaller()) > 0 }
+func (w *runningWork) includesCaller() bool { return len(w.invocationsOfCaller()) > 0 }
 
 // includesCallerIn reports whether this goroutine is running work of the session.
 func (w *runningWork) includesCallerIn(s *Session) bool {
-	return slices.ContainsFunc(w.callsOfCaller(), func(call *runningCall) bool { return call.session == s })
+	return slices.ContainsFunc(w.invocationsOfCaller(), func(inv *invocation) bool { return inv.session == s })
 }
 
 // includesCallerUnder reports whether this goroutine is running work under the lock.
 func (w *runningWork) includesCallerUnder(l *Lock) bool {
-	return slices.ContainsFunc(w.callsOfCaller(), func(call *runningCall) bool { return slices.Contains(call.locks, l) })
+	return slices.ContainsFunc(w.invocationsOfCaller(), func(inv *invocation) bool { return slices.Contains(inv.locks, l) })
 }
 
-func (w *runningWork) callsOfCaller() (calls []*runningCall) {
+func (w *runningWork) invocationsOfCaller() (invocations []*invocation) {
 	caller := currentGoroutine()
-	for key := range w.calls.Range {
-		if call := key.(*runningCall); call.goroutine == caller {
-			calls = append(calls, call)
+	for key := range w.invocations.Range {
+		if inv := key.(*invocation); inv.goroutine == caller {
+			invocations = append(invocations, inv)
 		}
 	}
-	return calls
+	return invocations
 }
 
 // A goroutineID tells a call from within work apart from any other. Close and Release

@@ -95,7 +95,7 @@ func (c *Client) openSession(ctx context.Context, ttl millis, metadata json.RawM
 	for {
 		c.lag.probe() // An outdated lag could end the session at once.
 		body := sessionBody{RequestID: rand.Text(), TTL: ttl, Name: c.owner, Metadata: metadata, SupportsRevoke: true}
-		resp, err := c.transport.do(ctx, &call{
+		resp, err := c.transport.do(ctx, &request{
 			method:  http.MethodPost,
 			path:    "/v1/sessions",
 			body:    func(bool) (any, time.Duration) { return body, 0 },
@@ -371,13 +371,13 @@ func (s *Session) endIfIdle() {
 
 // cleanUp retries a release or a withdrawal in the background for as long as the session is
 // renewed, which would otherwise keep the lock held. It closes the channel when that is done.
-func (s *Session) cleanUp(call *call) <-chan struct{} {
+func (s *Session) cleanUp(req *request) <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		ctx := s.lease.renewing
 		for failures := 0; ctx.Err() == nil; failures++ {
-			_, err := s.client.transport.do(ctx, call)
+			_, err := s.client.transport.do(ctx, req)
 			rejection := asAPIError(err)
 			if err == nil || rejection.Code == "token_stale" || rejection.endsSession() || errors.Is(err, errWrongName) {
 				return

@@ -165,7 +165,7 @@ func (s *Session) readTokens(ctx context.Context) ([]int64, error) {
 }
 
 func (s *Session) read(ctx context.Context, subpath string, isComplete func(*response) bool) (*response, error) {
-	return s.client.callWithin(ctx, s.client.timeout, &call{
+	return s.client.callWithin(ctx, s.client.timeout, &request{
 		method:        http.MethodGet,
 		path:          sessionPath(s.ID()) + subpath,
 		cluster:       s.lease.grant.cluster,

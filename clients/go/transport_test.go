@@ -200,7 +200,7 @@ func TestStarvedProcessPrefersASuspectConnectionToADial(t *testing.T) {
 			c := f.client(Config{}, "a")
 			lock := acquire(t, c)
 			starve(c, lag)
-			c.transport.router.endpoints[0].doubt(route{isPooled: true}, false)
+			c.transport.router.pools[0].doubt(route{isPooled: true}, false)
 			wantErr(t, lock.Release(), nil)
 			wantEqual(t, "connections", len(f.state().conns), want)
 		})

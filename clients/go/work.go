@@ -173,7 +173,7 @@ func (l *Lock) proclaim(ctx context.Context, value any) error {
 
 	// The revision keeps a delayed attempt from undoing a later call.
 	revision := l.revision.Add(1)
-	proclaim := l.grant.callWith("proclaim", map[string]any{"token": l.grant.token, "metadata": metadata, "revision": revision})
+	proclaim := l.grant.requestWith("proclaim", map[string]any{"token": l.grant.token, "metadata": metadata, "revision": revision})
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(l.client.running, func() { cancel(ErrClosed) })()

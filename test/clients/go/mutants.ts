@@ -79,7 +79,7 @@ export const mutants: readonly GoMutant[] = [
     '; rejection.Code == "token_stale" || rejection.endsSession() {',
     '; rejection.Code != "" {',
   ]),
-  mutant('does not fail over', 'one of two nodes is down', ['call.go', 'pick(r.tried)', 'pick(nil)']),
+  mutant('does not fail over', 'one of two nodes is down', ['call.go', 'pick(c.tried)', 'pick(nil)']),
   mutant('abandons a late attempt', 'slow cluster', [
     'transport.go',
     'poll+attemptTimeout',
@@ -87,7 +87,7 @@ export const mutants: readonly GoMutant[] = [
   ]),
   mutant('retries on pooled connections', 'hung node behind a balancer, while holding', [
     'pool.go',
-    'e.trusted, e.suspect = nil, append(e.suspect, e.trusted...)',
+    'p.trusted, p.suspect = nil, append(p.suspect, p.trusted...)',
     '',
   ]),
   mutant(
