@@ -12,16 +12,8 @@ import (
 	"time"
 )
 
-const (
-	// An attempt is late if it has no response after its patience, which is shorter
-	// if the call has little time. The next attempt then starts, but the late one
-	// stays open until attemptTimeout, because all nodes or this process may be slow.
-	minPatience    = 250 * time.Millisecond
-	maxPatience    = 2 * time.Second
-	attemptTimeout = 20 * time.Second
-	// openAttemptsMax limits the connections that one call occupies.
-	openAttemptsMax = 4
-)
+// openAttemptsMax limits the connections that one call occupies.
+const openAttemptsMax = 4
 
 // do retries a request at different nodes. It returns a successful response, a
 // rejection, or the cause of ctx.

@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 )
 
@@ -39,3 +40,13 @@ type millis int64
 func toMillis(d time.Duration) millis { return millis((d + time.Millisecond - 1) / time.Millisecond) }
 
 func (m millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
+
+// A rateLimit allows one event a minute.
+type rateLimit struct {
+	last atomic.Int64 // in Unix seconds
+}
+
+func (r *rateLimit) allow() bool {
+	now, last := time.Now().Unix(), r.last.Load()
+	return now > last+60 && r.last.CompareAndSwap(last, now)
+}

@@ -240,3 +240,10 @@ func parseKeyFile(files []source) (string, error) {
 	}
 	return key, nil
 }
+
+func inRange[T int | time.Duration](option string, value, lowest, highest T) error {
+	if value < lowest || value > highest {
+		return fmt.Errorf("invalid %s %v: it must be from %v to %v", option, value, lowest, highest)
+	}
+	return nil
+}

@@ -1,7 +1,6 @@
 package holdfast
 
 import (
-	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -12,6 +11,8 @@ import (
 )
 
 var (
+	errGateway = errors.New("not from a Holdfast node")
+
 	errClientCertificate = errors.New("a gateway may require a valid client certificate: check " +
 		"ClientCertFile (HOLDFAST_CLIENT_CERT_FILE, which needs HOLDFAST_PRESENT_CLIENT_CERT=true)")
 
@@ -47,17 +48,6 @@ func explainGateway(status int, content []byte, prefix, path string) error {
 		return fmt.Errorf("%w, and %s", err, suspicion)
 	}
 	return err
-}
-
-// checkResponseName rejects a response about another lock, job or group than the
-// requested one.
-func checkResponseName(resp *response, requested string) error {
-	name := cmp.Or(resp.Lock, resp.Job, resp.Group)
-	if requested == "" || name == "" || name == requested {
-		return nil
-	}
-	message := fmt.Sprintf("holdfast: the response is about %q instead of %q, so %v", name, requested, errWrongName)
-	return &compoundError{message, []error{errWrongName, ErrUnavailable}}
 }
 
 // suspectPath says what a gateway may have done to a path that was not found, or

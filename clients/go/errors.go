@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -115,3 +116,20 @@ func printable(text string) string {
 	}
 	return result.String()
 }
+
+// withContextErr makes an error that matches the cause of ctx match ctx.Err() too.
+func withContextErr(ctx context.Context, err error) error {
+	if ctx.Err() == nil || !errors.Is(err, context.Cause(ctx)) || errors.Is(err, ctx.Err()) {
+		return err
+	}
+	return &compoundError{err.Error(), []error{err, ctx.Err()}}
+}
+
+// A compoundError matches several errors, and has a message of its own.
+type compoundError struct {
+	message string
+	parts   []error
+}
+
+func (e *compoundError) Error() string   { return e.message }
+func (e *compoundError) Unwrap() []error { return e.parts }

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"net/http"
-	"net/url"
 	"slices"
-	"strings"
 )
 
 // pageMax is the most entries that a node returns for one request.
@@ -202,6 +200,3 @@ func read[T any](ctx context.Context, c *Client, req *request) (result T, err er
 	}
 	return result, err
 }
-
-// queryEscape avoids "+", which not every server takes for a space.
-func queryEscape(value string) string { return strings.ReplaceAll(url.QueryEscape(value), "+", "%20") }

@@ -92,13 +92,3 @@ func (m *lagMeter) readDelay() time.Duration {
 	}
 	return 0
 }
-
-// A rateLimit allows one event a minute.
-type rateLimit struct {
-	last atomic.Int64 // in Unix seconds
-}
-
-func (r *rateLimit) allow() bool {
-	now, last := time.Now().Unix(), r.last.Load()
-	return now > last+60 && r.last.CompareAndSwap(last, now)
-}

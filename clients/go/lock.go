@@ -89,6 +89,16 @@ func (c *Client) newLock(parent context.Context, g *grant, onLoss func(error)) *
 	return l
 }
 
+// firstOnly drops the repeated calls about one loss. Unlike a [sync.Once], it never blocks.
+func firstOnly(onLoss func(error)) func(error) {
+	var wasCalled atomic.Bool
+	return func(loss error) {
+		if !wasCalled.Swap(true) {
+			onLoss(loss)
+		}
+	}
+}
+
 // startRenewing starts the lock's goroutine.
 func (l *Lock) startRenewing() {
 	c := l.client

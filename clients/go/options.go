@@ -24,8 +24,6 @@ const (
 	recipeSession    recipe = "NewSession"
 	recipeSchedule   recipe = "Schedule"
 	recipePartitions recipe = "Partitions"
-
-	day = 24 * time.Hour
 )
 
 type options struct {
@@ -291,11 +289,4 @@ func (o *options) require(r recipe, option string, others ...recipe) error {
 		r += " and " + other
 	}
 	return fmt.Errorf("%s applies only to %s", option, r)
-}
-
-func inRange[T int | time.Duration](option string, value, lowest, highest T) error {
-	if value < lowest || value > highest {
-		return fmt.Errorf("invalid %s %v: it must be from %v to %v", option, value, lowest, highest)
-	}
-	return nil
 }

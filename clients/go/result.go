@@ -74,23 +74,6 @@ func (r result) err() error {
 	return fmt.Errorf("%w: %w", r.stop.cause, r.workErr)
 }
 
-// withContextErr makes an error that matches the cause of ctx match ctx.Err() too.
-func withContextErr(ctx context.Context, err error) error {
-	if ctx.Err() == nil || !errors.Is(err, context.Cause(ctx)) || errors.Is(err, ctx.Err()) {
-		return err
-	}
-	return &compoundError{err.Error(), []error{err, ctx.Err()}}
-}
-
-// A compoundError matches several errors, and has a message of its own.
-type compoundError struct {
-	message string
-	parts   []error
-}
-
-func (e *compoundError) Error() string   { return e.message }
-func (e *compoundError) Unwrap() []error { return e.parts }
-
 // outcomeOf returns the outcome of an attempt that ended with err. An orderly
 // shutdown does not use up an attempt.
 func outcomeOf(err error, isShutdown bool) outcome {

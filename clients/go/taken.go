@@ -28,11 +28,6 @@ type lossNotice struct {
 	next       atomic.Pointer[lossNotice]
 }
 
-type takenGrant struct {
-	Token           int64
-	EndedBy, Reason string
-}
-
 func (t *takenGrant) lose(l *Lock) {
 	detail := "it was " + t.EndedBy
 	if t.EndedBy == "released" {

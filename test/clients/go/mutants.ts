@@ -24,7 +24,7 @@ export const mutants: readonly GoMutant[] = [
   ),
   mutant('has no safety margin', 'safety margin', ['grant.go', 'Sub(now) - l.margin()', 'Sub(now)']),
   mutant('counts a deadline from the arrival of the response', 'late response before an outage', [
-    'transport.go',
+    'attempt.go',
     'return report{resp: resp}',
     'resp.sentAt = t.now()\n\t\treturn report{resp: resp}',
   ]),
@@ -33,8 +33,8 @@ export const mutants: readonly GoMutant[] = [
     'grant that expires while the client is paused',
     ['acquire.go', 'if c.now().Before(g.lease.renewAt) {', 'if true {'],
     ['acquire.go', 'remaining(a.client.now()) <= 0', 'ttl < 0'],
-    ['transport.go', 'poll+a.claim.patience', 'poll+time.Hour'],
-    ['transport.go', 'poll+attemptTimeout', 'time.Hour'],
+    ['attempt.go', 'poll+a.claim.patience', 'poll+time.Hour'],
+    ['attempt.go', 'poll+attemptTimeout', 'time.Hour'],
   ),
   mutant('derives the next renewal from a capped deadline', 'renewals under a maximum hold time', [
     'grant.go',
@@ -57,7 +57,7 @@ export const mutants: readonly GoMutant[] = [
     ['acquire.go', 'url.PathEscape(name)', 'strings.ReplaceAll(url.PathEscape(name), "%25", "%")'],
     ['acquire.go', '"slices"', '"slices"\n\t"strings"'],
   ),
-  mutant('does not retry a 5xx', '503 responses', ['transport.go', ' && status < http.StatusInternalServerError', '']),
+  mutant('does not retry a 5xx', '503 responses', ['attempt.go', ' && status < http.StatusInternalServerError', '']),
   mutant('does not withdraw a request in doubt', 'rejected retry of an acquire that took effect', [
     'acquire.go',
     ' || acquire.isInDoubt()',
@@ -81,7 +81,7 @@ export const mutants: readonly GoMutant[] = [
   ]),
   mutant('does not fail over', 'one of two nodes is down', ['call.go', 'pick(c.tried)', 'pick(nil)']),
   mutant('abandons a late attempt', 'slow cluster', [
-    'transport.go',
+    'attempt.go',
     'poll+attemptTimeout',
     'poll+a.claim.patience+time.Second/10',
   ]),
@@ -97,12 +97,12 @@ export const mutants: readonly GoMutant[] = [
     ['acquire.go', 'return firstPoll', 'return longPoll'],
   ),
   mutant('waits long for a silent attempt', 'several silent attempts in a row', [
-    'transport.go',
+    'attempt.go',
     'poll+a.claim.patience',
     'poll+3*a.claim.patience',
   ]),
   mutant('ignores Retry-After', 'own waiters behind a rate limit', ['call.go', 't.throttle.wait(ctx)', '']),
-  mutant('ends a campaign despite RetryDenied', 'key that arrives late', ['work.go', 'o.retryDenied && ', 'false && ']),
+  mutant('ends a campaign despite RetryDenied', 'key that arrives late', ['election.go', 'o.retryDenied && ', 'false && ']),
   mutant('leaves a lost lock to expire', 'release of a lost lock', ['lock.go', 'isFirst && loss', 'false && loss']),
   mutant('keeps its locks in a new cluster', 'replaced cluster', ['grant.go', 'cluster:      resp.cluster,', '']),
   mutant('names no cluster in its requests', 'release in a replaced cluster', [

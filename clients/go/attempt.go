@@ -1,0 +1,262 @@
+package holdfast
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+var (
+	// errConnect marks the failure of an attempt that was never sent.
+	errConnect         = errors.New("cannot connect")
+	errForeign         = errors.New("the node belongs to another cluster")
+	errKeyRotated      = errors.New("the key was rotated during the call")
+	errKeyUnread       = errors.New("the key was denied, and a newer one was not read in time")
+	errRequestLate     = errors.New("the node gave up waiting for the request")
+	errClusterReplaced = errors.New("the endpoints now belong to another cluster")
+	errTooLarge        = errors.New("the response is too large")
+)
+
+// responseBytesMax limits the memory that one response can take.
+const responseBytesMax = 16 << 20
+
+// An attempt sends a request once, to one endpoint.
+type attempt struct {
+	request *request
+	pool    *pool
+	claim   claim
+	isProbe bool // it follows a failure, so a node should respond soon
+	cancel  context.CancelFunc
+	// followsRotation says that it carries the credentials that have replaced denied ones.
+	followsRotation bool
+	// isSpare says that an earlier attempt has succeeded. This one only saves its connection.
+	isSpare atomic.Bool
+
+	isSettled *atomic.Bool // the call's
+}
+
+// A report says how an attempt has ended, or that it is late.
+type report struct {
+	*attempt
+	resp       *response
+	err        error
+	isOpen     bool          // the attempt is late, and will report again
+	wasNew     bool          // it had a new connection, or failed to get one
+	retryAfter time.Duration // the pause that the response asks for
+	// misconfiguration is the latest such error of the call at this endpoint, or nil.
+	misconfiguration error
+}
+
+// isDefinite reports whether another attempt would end in the same way.
+func (r report) isDefinite() bool {
+	return r.err == nil || isRejection(r.err) || errors.Is(r.err, errClusterReplaced) || errors.Is(r.err, errWrongName) ||
+		errors.Is(r.err, errTooLarge)
+}
+
+// send makes an attempt. If that is late, it calls onLate and keeps waiting.
+func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) report {
+	req, p := a.request, a.pool
+	if t.router.hasReplaced(req.cluster) {
+		return report{attempt: a, err: errClusterReplaced}
+	}
+	a.followsRotation = req.hasRotated.Load()
+	httpReq, err := t.newHTTPRequest(ctx, req.method, req.path, req.cluster, a.claim.patience)
+	if err != nil {
+		return report{attempt: a, err: err}
+	}
+	claim := a.claim
+	if claim.isUrgent && t.lag.current() >= starvedLag {
+		// A dial costs at least the lag. The lease cannot also wait for this endpoint's next turn.
+		claim.onLate = func() {
+			onLate(report{attempt: a, err: fmt.Errorf("%w: %w", errConnect, errSilent), isOpen: true, wasNew: true})
+		}
+	}
+	conn, err := p.get(ctx, claim)
+	if err != nil {
+		return report{attempt: a, err: fmt.Errorf("%w: %w", errConnect, err), wasNew: true}
+	}
+	// The connection may come from the attempt that is ending the call. An abandoned request would close it.
+	if a.isSettled.Load() {
+		p.put(conn, true)
+		<-ctx.Done()
+		return report{attempt: a, err: errSilent}
+	}
+	req.unresolved.Add(1)
+	// If the call ends after this check, it sees the count. Otherwise nothing is sent.
+	if ctx.Err() != nil {
+		p.put(conn, true)
+		return report{attempt: a, err: errSilent}
+	}
+	var poll time.Duration
+	if req.body != nil {
+		var body any
+		body, poll = req.body(a.isProbe)
+		httpReq.body, _ = encodeJSON(body) // All bodies are plain structs.
+	}
+	if a.claim.isUrgent {
+		httpReq.readDelay = t.lag.readDelay()
+	}
+
+	route := conn.route
+	late := time.AfterFunc(poll+a.claim.patience, func() {
+		if a.isSpare.Load() {
+			return
+		}
+		if !p.isMerelySlow(a.claim.patience) {
+			p.doubt(route, false)
+		}
+		onLate(report{attempt: a, err: errSilent, isOpen: true, wasNew: !route.isPooled})
+	})
+	r := t.exchange(ctx, a, conn, httpReq, poll+attemptTimeout)
+	wasLate := !late.Stop()
+	r.attempt, r.wasNew = a, !route.isPooled
+
+	// A gateway that limits its clients would reject a new connection too. Only a
+	// lease is worth the try, in case one of several gateways is down.
+	isLimited := r.retryAfter > 0 && errors.Is(r.err, errGateway) && !a.claim.isUrgent
+	if !r.isDefinite() && !isLimited && !errors.Is(r.err, errSilent) {
+		p.doubt(route, !errors.Is(r.err, errStale))
+	}
+	if r.isDefinite() {
+		wasOvertaken := a.isSettled.Swap(true)
+		if wasLate && !wasOvertaken {
+			p.trustAgain(route)
+		}
+	}
+	p.put(conn, r.isDefinite())
+	if errors.Is(r.err, errKeyRotated) {
+		req.hasRotated.Store(true)
+	}
+	if hadNoEffect(r.err) {
+		req.unresolved.Add(-1)
+	}
+	return r
+}
+
+// exchange sends a request, and interprets its response.
+func (t *transport) exchange(ctx context.Context, a *attempt, conn *conn, httpReq httpRequest, timeout time.Duration) report {
+	exchanging, cancel := context.WithTimeout(a.pool.open, timeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		if a.isSpare.Load() {
+			return
+		}
+		// Abandoning a request closes its connection, which may be the only one that renewals have.
+		if a.claim.isUrgent {
+			sleep(exchanging, a.claim.patience)
+		}
+		cancel()
+	})()
+	resp := &response{sentAt: t.now()}
+	var raw *http.Response
+	var content []byte
+	err := conn.roundTrip(exchanging, httpReq, func(r *http.Response) (err error) {
+		raw = r
+		content, err = io.ReadAll(http.MaxBytesReader(nil, r.Body, responseBytesMax))
+		return err
+	})
+	if _, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge && a.request.mayBeTooLarge && raw.StatusCode == http.StatusOK {
+		return report{err: errTooLarge}
+	}
+	if err != nil {
+		return report{err: err}
+	}
+
+	cluster, ok := t.router.learn(a.pool.endpoint, raw.Header)
+	if !ok || (a.request.cluster != "" && a.request.cluster != cluster) {
+		return report{err: errForeign}
+	}
+	resp.cluster, resp.isQueued = cluster, raw.StatusCode == http.StatusAccepted
+	resp.content = content
+	if a.request.accepts(raw.StatusCode, resp) {
+		if err := checkResponseName(resp, a.request.name); err != nil {
+			return report{err: err}
+		}
+		return report{resp: resp}
+	}
+	problem := parseProblem(raw.StatusCode, content)
+	if problem == nil {
+		// A gateway's 4xx says nothing about the lock.
+		return report{err: explainGateway(raw.StatusCode, content, conn.prefix, httpReq.path), retryAfter: retryAfter(raw, false)}
+	}
+	// A KeyFunc that signs a token for each request always has a newer one, with the same permissions.
+	if a.followsRotation && problem.Code == "forbidden" {
+		return report{err: problem, retryAfter: retryAfter(raw, true)}
+	}
+	return report{err: t.explain(ctx, httpReq, conn.prefix, problem), retryAfter: retryAfter(raw, true)}
+}
+
+// explain returns the error for an error response of a node.
+func (t *transport) explain(ctx context.Context, httpReq httpRequest, prefix string, problem *APIError) error {
+	switch problem.Code {
+	case "not_found":
+		problem.Detail = cmp.Or(suspectPath(prefix, httpReq.path, "a proxy in front of the node has decoded"), problem.Detail)
+	case "wrong_cluster":
+		return errForeign
+	case "invalid_request":
+		// The process was stopped before it sent the request, even if the connection is new.
+		if problem.Detail == "the request took too long to arrive" {
+			return errRequestLate
+		}
+	case "unauthenticated", "forbidden":
+		// The previous credentials are of no use now, so slow ones are worth the rest of the call's time.
+		if t.headers(ctx, day) != httpReq.headers {
+			return errKeyRotated
+		}
+		if key, err := t.key(ctx, day); err == nil && key != httpReq.key {
+			return errKeyRotated
+		}
+		if ctx.Err() != nil {
+			return errKeyUnread
+		}
+	}
+	return problem
+}
+
+// isRejection reports whether every node would give the same error response.
+func isRejection(err error) bool {
+	status := asAPIError(err).Status
+	return status != 0 && status < http.StatusInternalServerError && !isDenial(err)
+}
+
+func isDenial(err error) bool {
+	code := asAPIError(err).Code
+	return code == "unauthenticated" || code == "forbidden"
+}
+
+func hadNoEffect(err error) bool {
+	return isDenial(err) || errors.Is(err, errForeign) || errors.Is(err, errKeyRotated) || errors.Is(err, errKeyUnread)
+}
+
+// parseProblem returns nil unless the response is an error response of a node.
+func parseProblem(status int, content []byte) *APIError {
+	var problem struct {
+		Type, Code, Detail, EndedBy string
+		Revoked                     bool
+	}
+	if status < http.StatusBadRequest || json.Unmarshal(content, &problem) != nil || !strings.HasPrefix(problem.Type, "urn:holdfast:error:") {
+		return nil
+	}
+	if problem.Code == "session_ended" && problem.Revoked {
+		problem.EndedBy = "revoked"
+	}
+	return &APIError{Status: status, Code: problem.Code, Detail: problem.Detail, endedBy: problem.EndedBy}
+}
+
+// checkResponseName rejects a response about another lock, job or group than the
+// requested one.
+func checkResponseName(resp *response, requested string) error {
+	name := cmp.Or(resp.Lock, resp.Job, resp.Group)
+	if requested == "" || name == "" || name == requested {
+		return nil
+	}
+	message := fmt.Sprintf("holdfast: the response is about %q instead of %q, so %v", name, requested, errWrongName)
+	return &compoundError{message, []error{errWrongName, ErrUnavailable}}
+}
