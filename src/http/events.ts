@@ -37,7 +37,8 @@ function objectWithId({ cursor, event }: PageItem, cluster: string): string {
 /** Begins every stream: how many milliseconds an `EventSource` waits before it reconnects. */
 const retryField = 'retry: 1000\n\n'
 
-export function openEventStream(reply: FastifyReply, cluster: string, unsent: UnsentBytes): EventSink {
+/** Sends the head of a response with server-sent events. Returns the function that writes them. */
+export function beginEventStream(reply: FastifyReply, unsent: UnsentBytes): (events: string | Buffer) => void {
   const { raw } = reply
   const countUnsent = raw.socket === null ? null : unsent.follow(raw.socket)
   reply.hijack()
@@ -45,18 +46,24 @@ export function openEventStream(reply: FastifyReply, cluster: string, unsent: Un
   // Without the second header, nginx would hold events back until its buffer is full.
   raw.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no', connection: 'close' })
   raw.write(retryField)
+  return (events) => {
+    // Uncorking writes now. Otherwise Node.js would write after this turn, where the pacer does not count the time.
+    raw.socket?.cork()
+    raw.write(events)
+    raw.socket?.uncork()
+    countUnsent?.()
+  }
+}
+
+export function openEventStream(reply: FastifyReply, cluster: string, unsent: UnsentBytes): EventSink {
+  const { raw } = reply
+  const write = beginEventStream(reply, unsent)
   return {
     get isFull() {
       return raw.writableNeedDrain
     },
     whenDrained: (drained) => void raw.once('drain', drained),
-    send: (page) => {
-      // Uncorking writes now. Otherwise Node.js would write after this turn, where the pacer does not count the time.
-      raw.socket?.cork()
-      raw.write(encodePage(page, 'eventStream', cluster))
-      raw.socket?.uncork()
-      countUnsent?.()
-    },
+    send: (page) => write(encodePage(page, 'eventStream', cluster)),
     end: () => void raw.end(),
   }
 }

@@ -69,7 +69,7 @@ export async function buildServer(service: Service, options: ServerOptions): Pro
   acceptUpgrades(app, service, { server, origins, hosts, connections })
 
   const serve = (socket: Socket): void => server.serve(socket)
-  const accept = tls === undefined ? serve : terminateTls(app, { log, connections, port: tls, serve })
+  const accept = tls === undefined ? serve : terminateTls(app, { log, port: tls, serve })
   server.accept = (socket) => {
     service.slice.accepted()
     connections.add(socket)

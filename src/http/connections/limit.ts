@@ -10,6 +10,7 @@ import { EvictionQueue } from '../../service/core/eviction-queue.ts'
 import type { Service } from '../../service/service.ts'
 import type { Log } from '../../telemetry/log.ts'
 import { sendProblem } from '../response.ts'
+import { tcpSocketOf } from './tcp-socket.ts'
 
 /** A new spare connection replaces another, so that one source cannot occupy all of them. */
 const spareMax = 16
@@ -24,8 +25,6 @@ export class ConnectionLimit {
   readonly #log: Log
   readonly #ordinary: Connections
   readonly #spare = new EvictionQueue()
-  /** Maps each TLS socket to the TCP socket that was counted. */
-  readonly #encrypted = new WeakMap<Duplex, Duplex>()
   #isFull = false
 
   constructor({ log, metrics, connections }: Service) {
@@ -58,17 +57,12 @@ export class ConnectionLimit {
 
   /** Whether the connection is one of those beyond the limit. */
   isSpare(socket: Duplex): boolean {
-    return this.#spare.has(this.#encrypted.get(socket) ?? socket)
+    return this.#spare.has(tcpSocketOf(socket))
   }
 
   /** Counts the connection toward the caller's quota. Returns a rejection if that is used up. */
   assign(socket: Duplex, caller: Caller): ProblemDetails | null {
-    return this.#ordinary.assign(this.#encrypted.get(socket) ?? socket, caller)
-  }
-
-  /** Registers the TLS socket that wraps a counted connection. */
-  encrypted(socket: Duplex, raw: Duplex): void {
-    this.#encrypted.set(socket, raw)
+    return this.#ordinary.assign(tcpSocketOf(socket), caller)
   }
 
   /** Counts a new connection until it closes. */

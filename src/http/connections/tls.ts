@@ -4,11 +4,10 @@ import type { Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import type { Log } from '../../telemetry/log.ts'
 import type { TlsPort } from '../../tls/tls-port.ts'
-import type { ConnectionLimit } from './limit.ts'
+import { recordEncryption } from './tcp-socket.ts'
 
 interface TlsDeps {
   readonly log: Log
-  readonly connections: ConnectionLimit
   readonly port: TlsPort
   /** Passes a connection to the HTTP server. */
   readonly serve: (socket: Socket) => void
@@ -17,7 +16,7 @@ interface TlsDeps {
 /** Returns the function to call for each new connection. */
 export function terminateTls(
   app: FastifyInstance,
-  { log, connections, port, serve }: TlsDeps,
+  { log, port, serve }: TlsDeps,
 ): (socket: Socket) => void {
   app.addHook('preClose', (done) => {
     port.close()
@@ -25,7 +24,7 @@ export function terminateTls(
   })
   return port.connectionHandler({
     secure: (socket, raw) => {
-      connections.encrypted(socket, raw)
+      recordEncryption({ secure: socket, tcp: raw })
       serve(socket)
     },
     plain: port.setup.isRequired ? rejectPlaintext : serve,
