@@ -70,3 +70,60 @@ t.test('the event of a downgrade precedes the grants to shared waiters', async (
   table.downgrade(token)
   t.match(eventsOf(table.state), [{ type: 'changed', holder: { token, mode: 'shared' } }, { type: 'granted' }])
 })
+
+/** Returns a function that lists the events of the last entry, each with its end reason if it has one. */
+function eventsIn(table: Table): () => string[] {
+  return () => table.state.events.map(({ type, endedBy }) => (endedBy === null ? type : `${type} ${endedBy}`))
+}
+
+t.test('an undelivered grant expires as unclaimed, and each retry grants it again with the same token', async (t) => {
+  const table = new Table()
+  const events = eventsIn(table)
+  const token = table.state.nextToken
+  for (let retry = 0; retry < 2; retry++) {
+    const attempt = table.acquire({ requestId: 'mine' })
+    t.match(eventsOf(table.state), [{ type: 'granted', holder: { token, sequence: 1 } }])
+    table.withdraw(attempt, 'mine')
+    t.same(events(), ['expired unclaimed'])
+  }
+  table.acquire({ waitMs: 9000 })
+  t.same(events(), ['queued'], 'the lock is still reserved')
+  table.at(2000)
+  t.same(events(), ['granted'], 'the real end has no event')
+})
+
+t.test('a waiter whose turn comes between two polls leaves, and its next poll is granted', async (t) => {
+  const table = new Table()
+  const events = eventsIn(table)
+  const { token } = table.hold()
+  const poll = () => table.acquire({ requestId: 'polls', waitMs: 9000, pollMs: 0 })
+  poll()
+  table.release(token)
+  t.same(events(), ['released released', 'left'])
+  poll()
+  t.match(eventsOf(table.state), [{ type: 'granted', holder: { sequence: 2 } }])
+})
+
+t.test('a shared grant that is claimed late follows one with a higher token', async (t) => {
+  const table = new Table()
+  const token = table.state.nextToken
+  table.withdraw(table.acquire({ mode: 'shared', requestId: 'late' }), 'late')
+  t.ok(table.hold({ mode: 'shared' }).token > token)
+  table.acquire({ mode: 'shared', requestId: 'late' })
+  t.match(eventsOf(table.state), [{ type: 'granted', holder: { token } }])
+})
+
+t.test('revoking or breaking an unclaimed grant has no event of its own', async (t) => {
+  const table = new Table()
+  const events = eventsIn(table)
+  const acquire = () => table.acquire({ requestId: 'mine', lockDelayMs: 1000 })
+  const target = { lock: lockNamed('x'), token: null, reason: null }
+  table.withdraw(acquire(), 'mine')
+  table.send({ kind: 'revokeLock', ...target, mayRevokeAnySession: true })
+  t.same(events(), [])
+  const retry = acquire()
+  t.match(eventsOf(table.state), [{ type: 'granted', holder: { revoked: true } }])
+  table.withdraw(retry, 'mine')
+  table.send({ kind: 'breakLock', ...target })
+  t.same(events(), ['resting'])
+})
