@@ -69,6 +69,7 @@ async function recordLocks(api: Recorder): Promise<void> {
   await api.record(`GET ${lock}/requests/${second.requestId}`)
   await api.record(`DELETE ${lock}/requests/${second.requestId}`)
   await api.recordStream('GET /v1/events?lock=report', {}, /"synced".*\n/)
+  await api.recordStream('GET /v1/notices', {}, /"leader":.*\n/)
   await api.record(`POST ${lock}/renew`, { body: { token } })
   await api.record(`POST ${lock}/check`, { body: { token } })
   await api.record(`POST ${lock}/proclaim`, { body: { token, metadata: { value: 'http://10.0.0.7:8080' } } })

@@ -8,10 +8,12 @@ import type { EventSink } from '../node/events/feed.ts'
 import type { ServedNode } from '../node/node-interface.ts'
 import { appliedIndex, leaderUrl, memberUrls } from '../service/core/node-status.ts'
 import { RawBody } from '../service/core/responder.ts'
-import type { Responder, Result } from '../service/core/responder.ts'
+import type { NoticeSink, Responder, Result } from '../service/core/responder.ts'
 import type { Service } from '../service/service.ts'
+import { tcpSocketOf } from './connections/tcp-socket.ts'
 import { isEventSource, openEventStream, sendDropped } from './events.ts'
 import { closeIfUnread } from './large-bodies.ts'
+import { openNoticeStream } from './notices.ts'
 import { muxProtocol, statusCodes } from './routes.ts'
 
 declare module 'fastify' {
@@ -31,12 +33,14 @@ interface OpenCall {
 /** Kept per connection, so that one listener per connection is enough. */
 const openCalls = new WeakMap<Socket, OpenCall>()
 
+type ResponderDeps = Pick<Service, 'node' | 'unsent' | 'connections'>
+
 export class HttpResponder implements Responder {
-  readonly #service: Pick<Service, 'node' | 'unsent'>
+  readonly #service: ResponderDeps
   readonly #reply: FastifyReply
   #open: OpenCall | null = null
 
-  constructor(service: Pick<Service, 'node' | 'unsent'>, reply: FastifyReply) {
+  constructor(service: ResponderDeps, reply: FastifyReply) {
     this.#service = service
     this.#reply = reply
   }
@@ -77,6 +81,16 @@ export class HttpResponder implements Responder {
     addCommonHeaders(this.#service.node, this.#reply)
     closeIfUnread(this.#reply)
     return openEventStream(this.#reply, cluster, this.#service.unsent)
+  }
+
+  openNotices(identity: string | null): NoticeSink | { readonly problem: ProblemDetails } {
+    const { node, unsent, connections } = this.#service
+    const problem = connections.rejectionOfNotices(identity)
+    if (problem !== null) return { problem }
+    addCommonHeaders(node, this.#reply)
+    const sink = openNoticeStream(this.#reply, unsent)
+    connections.lendToNotices(tcpSocketOf(this.#reply.request.raw.socket), identity, () => sink.drop('overloaded'))
+    return sink
   }
 
   #begin(): FastifyReply {

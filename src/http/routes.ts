@@ -129,6 +129,7 @@ export const routes: readonly Route[] = [
   ]),
   ...tagged('operation', [
     [`GET ${muxPath}`, openCalls],
+    ['GET /v1/notices', operations.streamNotices, { noHead: true }],
     ['GET /v1/access', operations.readAccess],
     ['GET /v1/usage', operations.readUsage],
     ['GET /healthz', operations.health],

@@ -28,6 +28,7 @@ export type ServedReplica = Pick<
   | 'calls'
   | 'commandWaits'
   | 'events'
+  | 'notices'
   | 'health'
   | 'preference'
   | 'leaderDuties'

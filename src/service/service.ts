@@ -368,7 +368,7 @@ function administer(operation: AdminOperation, call: Call, responder: Responder)
     responder.fail(error)
   }
   try {
-    operation.run(call, done)?.catch(fail)
+    operation.run(call, done, responder)?.catch(fail)
   } catch (error) {
     fail(error)
   }

@@ -116,4 +116,5 @@ export const replicaMetrics: readonly ReplicaMetric[] = [
     read: ({ events }) => events.tooSlow,
     isCounter: true,
   },
+  { name: 'notice_streams', help: 'Open notice streams.', read: ({ notices }) => notices.streams },
 ]

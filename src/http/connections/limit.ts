@@ -41,6 +41,11 @@ export class ConnectionLimit {
       'Client connections rejected or closed because the maximum or the quota of their identity was reached.',
       () => connections.rejected,
     )
+    metrics.counter(
+      'notice_streams_shed_total',
+      'Notice streams that were ended because the node or their identity neared its limit on connections.',
+      () => connections.noticeStreamsShed,
+    )
   }
 
   /** Must be called before any route is added. */

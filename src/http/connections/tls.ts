@@ -14,10 +14,7 @@ interface TlsDeps {
 }
 
 /** Returns the function to call for each new connection. */
-export function terminateTls(
-  app: FastifyInstance,
-  { log, port, serve }: TlsDeps,
-): (socket: Socket) => void {
+export function terminateTls(app: FastifyInstance, { log, port, serve }: TlsDeps): (socket: Socket) => void {
   app.addHook('preClose', (done) => {
     port.close()
     done()

@@ -1,5 +1,6 @@
-// Notifies clients on multiplexed connections that a lock was revoked or broken, so that its holder renews at once and
-// finds out, instead of up to a third of its TTL later. Hints are best effort: safety never depends on them.
+// Notifies clients on multiplexed connections and notice streams that a lock was revoked or broken, so that its holder
+// renews at once and finds out, instead of up to a third of its TTL later. Hints are best effort: safety never depends on
+// them.
 //
 // A node does not know which connection belongs to a holder, so a hint goes to all connections of the holder's
 // identity. That is affordable because only operators cause hints, and because the pause between two rounds grows with

@@ -55,7 +55,7 @@ export class Reauthorizer {
     this.#waits.set(auth, end)
   }
 
-  /** Like `watchWait`. A stream also ends when the set of locks that its caller may read changes. */
+  /** Like `watchWait`. A stream also ends when its caller's identity, or the set of locks that it may read, changes. */
   watchStream(auth: AuthContext, end: End): void {
     this.#streams.set(auth, end)
   }
@@ -101,7 +101,7 @@ export class Reauthorizer {
   #checkStreams(): void {
     for (const [auth, end] of this.#streams) {
       const now = auth.reauthenticate()
-      const isSame = now.identity?.permissions.isSameAs(auth.permissions, 'read') === true
+      const isSame = now.identity?.name === auth.identity && now.identity.permissions.isSameAs(auth.permissions, 'read')
       this.#endIf(auth.denial(now) ?? (isSame ? null : permissionsChanged), auth, end)
     }
   }

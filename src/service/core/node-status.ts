@@ -50,7 +50,8 @@ export function memberUrls(node: ServedNode): string | null {
   return urls
 }
 
-function urlOf({ setup, peers }: ServedNode, member: NodeId): string | null {
+/** A member's address for clients; null if this node has had no handshake with it yet. */
+export function urlOf({ setup, peers }: ServedNode, member: NodeId): string | null {
   return member === setup.self ? setup.httpUrl : peers.httpUrlOf(member)
 }
 

@@ -42,6 +42,19 @@ export class RawBody {
   }
 }
 
+export interface EncodedNotice {
+  readonly type: string
+  readonly json: string
+}
+
+/** The output of a notice stream. It ignores all calls after `drop`. */
+export interface NoticeSink {
+  /** Closes the connection instead if the client has stopped reading. */
+  send(notices: readonly EncodedNotice[]): void
+  /** Sends the reason, and closes the connection. */
+  drop(reason: 'overloaded' | 'stopping' | 'access'): void
+}
+
 /**
  * Delivers the result of one call. It uses callbacks instead of a promise, because the service must learn in the same
  * turn whether a grant reached a live connection. A grant that did not is withdrawn (H14).
@@ -68,4 +81,9 @@ export interface Responder {
   fail(error: unknown): void
   /** Responds with a stream of events, whose ids name this cluster. */
   openStream(cluster: string): EventSink
+  /**
+   * Only where the call has a connection of its own. Responds with a stream of notices, or returns a rejection if the node
+   * or the identity has no connection to spare.
+   */
+  openNotices?(identity: string | null): NoticeSink | { readonly problem: ProblemDetails }
 }

@@ -95,9 +95,12 @@ export interface CompositeOperation<C = Call> extends Common<C> {
 /** `index` is the log index that the result reflects. Default: the index that this node has applied. */
 export type Done = (result: Result, index?: number) => void
 
+type StreamOpener = Pick<Responder, 'isOpen' | 'whenGone' | 'openNotices'>
+
 /** Inspects or administers the node or the cluster. */
 export interface AdminOperation<C = Call> extends Common<C> {
-  readonly run: (call: C, done: Done) => void | Promise<void>
+  /** Calls `done` with the result, unless it opens a stream with `responder`. */
+  readonly run: (call: C, done: Done, responder: StreamOpener) => void | Promise<void>
 }
 
 export type Operation = InputSchemas & (CommandOperation | ReadOperation | CompositeOperation | AdminOperation)

@@ -100,7 +100,7 @@ function fieldValues(created: Created): FieldValues {
 /** A stream never ends by itself, so only its head is read. */
 async function inject(app: App, request: Asked): Promise<Answer> {
   const { method, url, headers = {} } = request
-  if (method !== 'GET' || !url.startsWith('/v1/events')) return ask(app, request)
+  if (method !== 'GET' || !/^\/v1\/(?:events|notices)/.test(url)) return ask(app, request)
   const response = await app.inject({ method, url, headers, payloadAsStream: true })
   const stream = response.stream()
   const text = response.statusCode === 200 ? '' : Buffer.concat(await stream.toArray()).toString()

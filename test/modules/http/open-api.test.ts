@@ -65,6 +65,7 @@ t.test('the OpenAPI document has exactly the routes of the API', (t) => {
     'GET /v1/locks/{lock}',
     'GET /v1/locks/{lock}/events',
     'GET /v1/locks/{lock}/requests/{requestId}',
+    'GET /v1/notices',
     'GET /v1/partitions',
     'GET /v1/partitions/{group}',
     'GET /v1/pauses',

@@ -161,6 +161,7 @@ export async function serveReplica(
     identities: replica.identities,
     commandWaits: replica.commandWaits,
     events: replica.events,
+    notices: replica.notices,
     health: replica.health,
     preference: replica.preference,
     longReads: replica.longReads,

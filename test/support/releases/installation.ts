@@ -123,7 +123,7 @@ async function checkRoutes(t: Test, node: ClusterNode): Promise<void> {
     '/console/main.js': 'import ',
   }
   for (const [path, content] of Object.entries(pages)) t.ok((await get(node, path)).text.includes(content), path)
-  const reads = routes.filter(({ method, path }) => method === 'GET' && path !== '/v1/events')
+  const reads = routes.filter(({ method, path }) => method === 'GET' && !['/v1/events', '/v1/notices'].includes(path))
   for (const { path } of reads) t.not((await get(node, path.replaceAll(':', ''))).status, 500, path)
 }
 

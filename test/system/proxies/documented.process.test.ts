@@ -6,6 +6,7 @@ import { LockClient } from '../../../src/client/index.ts'
 import { environmentFor, holdfast, start } from '../../support/processes/command-line.ts'
 import { sendRequest, startProxy } from '../../support/proxies/proxy.ts'
 import { startTlsCluster } from '../../support/tls/tls-cluster.ts'
+import { checkNotices } from './notices.ts'
 import { checkVerification } from './verification.ts'
 
 const { cluster, upstream } = await startTlsCluster(t, 1)
@@ -24,6 +25,8 @@ t.test('nginx passes on an upgrade, an encoded lock name, and each event as it h
   t.same([status, JSON.parse(text).lock], [200, lock])
   await t.resolves(watch.waitForOutput('granted'))
 })
+
+t.test('nginx passes on each notice as it happens', async (t) => void (await checkNotices(t, proxy)))
 
 t.test('nginx sends a key only to a node whose certificate it has verified', (t) => checkVerification(t, 'nginx'))
 

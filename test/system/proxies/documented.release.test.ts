@@ -9,6 +9,7 @@ import { call, lockUrl } from '../../support/processes/http-client.ts'
 import { stableLeader, until } from '../../support/processes/process-cluster.ts'
 import { sendRequest, startProxy } from '../../support/proxies/proxy.ts'
 import { startTlsCluster } from '../../support/tls/tls-cluster.ts'
+import { checkNotices } from './notices.ts'
 import { checkVerification } from './verification.ts'
 
 const { cluster, upstream } = await startTlsCluster(t, 3)
@@ -30,6 +31,8 @@ for (const name of ['nginx', 'haproxy'] as const) {
       const watch = start(t, ['watch', '--events', lock], environment)
       await watch.waitForOutput('synced')
 
+      const notices = await checkNotices(t, proxy)
+
       const stop = join(temporaryDirectory(t), 'stop')
       const script = `echo first; while [ ! -e ${stop} ]; do sleep 0.5; done`
       const first = start(t, ['run', lock, '--', 'sh', '-c', script], environment)
@@ -45,6 +48,8 @@ for (const name of ['nginx', 'haproxy'] as const) {
       // Wait for longer than the proxies' default timeout.
       const body = { waitMs: 62_000 }
       t.equal((await sendRequest(proxy, { path: `${path}/acquire`, body })).status, 423)
+      await notices.heartbeat()
+      t.notOk(notices.response.closed, 'the notice stream has lasted as long')
       writeFileSync(stop, '')
       t.match(await first.ended, { code: 0, err: '' })
       t.match(await next, { code: 0, out: 'second\n', err: '' })

@@ -2,7 +2,6 @@
 // have applied while it was open.
 import { assert } from '../../../../src/base/assert.ts'
 import type { Command } from '../../../../src/lockfsm/state/command.ts'
-import type { Page } from '../../../../src/node/events/page.ts'
 import { checkNoInternalError } from '../service/request.ts'
 import type { Response } from '../service/request.ts'
 import type { Effect, EffectListener } from './effects.ts'
@@ -51,7 +50,7 @@ export class AccessChecks implements EffectListener {
     this.#lasting.add(call)
   }
 
-  pageReceived(call: Call, page: Page): void {
+  pageReceived(call: Call, page: readonly object[]): void {
     if (!this.#lasting.has(call)) this.#checkServed(call, this.#principalsOf(call), 'opens a stream')
     this.#lasting.add(call)
     this.#checkData(call, this.#currentPrincipalsOf(call), page)
@@ -61,7 +60,7 @@ export class AccessChecks implements EffectListener {
     checkNoInternalError(response)
     const { code, body } = response
     const principals = this.#principalsOf(call)
-    if (this.#lasting.delete(call) && ((call.name === 'listen' && code === 'ok') || denials.includes(code)))
+    if (this.#lasting.delete(call) && ((isStream(call) && code === 'ok') || denials.includes(code)))
       this.reached.add(`${call.name} ended early`)
     // A wait can be ended, and a heartbeat can fail, while a command of theirs is on its way.
     const isCutShort = (isAcquire(call) || call.name === 'heartbeat') && [...denials, ...outages].includes(code)
@@ -153,6 +152,10 @@ function checkSessionShown(
 
 function isAcquire({ name }: Call): boolean {
   return name === 'acquireLock' || name === 'acquireLocks'
+}
+
+function isStream({ name }: Call): boolean {
+  return name === 'listen' || name === 'streamNotices'
 }
 
 function isAllowed({ needs, acceptsRevokedKey = false }: Call, who: Principal): boolean {

@@ -257,6 +257,7 @@ export const apiCalls: Readonly<Record<OperationName, Draw>> = {
 
   readCluster: (targets) => ({ ...status(targets), query: { details: 'true' } }),
   readUsage: status,
+  streamNotices: status,
   metrics: status,
   readAccess: () => ({ ...publicCall(), mayNeed: (who) => who.identity !== null && !who.isRevoked }),
   health: publicCall,

@@ -14,7 +14,7 @@ t.test(
     const missing = new Set([
       ...names.map((name) => `${name} served`),
       ...names.filter((name) => !publicOperations.includes(name)).map((name) => `${name} denied`),
-      ...['acquireLock', 'acquireLocks', 'listen'].map((name) => `${name} ended early`),
+      ...['acquireLock', 'acquireLocks', 'listen', 'streamNotices'].map((name) => `${name} ended early`),
       ...['create', 'change', 'end'].flatMap((kind) => [`${kind} of a grant`, `${kind} of a session`]),
       'create of a wait',
       'end of a wait',

@@ -35,11 +35,11 @@ const httpCallsMax = 200
 /** Their first heartbeats request more partitions than a node accepts calls. */
 const groupsMax = 100
 
-/** Changes to the cluster and its identities are not load, and a backup is not JSON. */
+/** Changes to the cluster and its identities are not load, a backup is not JSON, and a notice stream never ends. */
 export const loadRoutes = routes.filter(
   ({ method, path, tag }) =>
     !(method !== 'GET' && (tag === 'cluster' || tag === 'identities')) &&
-    ![muxPath, '/metrics', '/v1/backup'].includes(path),
+    ![muxPath, '/metrics', '/v1/backup', '/v1/notices'].includes(path),
 )
 
 const partsOf = (lock: string): string[] => Array.from({ length: limits.locksPerRequestMax }, (_, n) => `${lock}.${n}`)

@@ -1,6 +1,5 @@
 // Sends one call to a service as a transport does, and reduces its result to what the client would receive.
 import { assert } from '../../../../src/base/assert.ts'
-import type { Page } from '../../../../src/node/events/page.ts'
 import type { Caller } from '../../../../src/service/auth/authorizer.ts'
 import { ProblemError } from '../../../../src/service/core/rejections.ts'
 import { RawBody } from '../../../../src/service/core/responder.ts'
@@ -27,7 +26,8 @@ export interface Response {
 
 export interface Listeners {
   readonly onQueued?: () => void
-  readonly onPage?: (page: Page) => void
+  /** Receives the events or notices of a stream. */
+  readonly onPage?: (page: readonly object[]) => void
 }
 
 /** The parts of a JSON schema that the searches read. */
@@ -74,6 +74,10 @@ export function send(
       whenDrained: () => {},
       send: (page) => listeners.onPage?.(page),
       end: () => end({ code: 'ok', body: {} }),
+    }),
+    openNotices: () => ({
+      send: (notices) => listeners.onPage?.(notices),
+      drop: () => end({ code: 'ok', body: {} }),
     }),
   })
   return () => {
