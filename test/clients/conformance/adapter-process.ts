@@ -1,7 +1,6 @@
 // The driver's end of the line protocol: one adapter process, with a channel for each cell that runs in it.
 import { EventEmitter, once } from 'node:events'
 import { createInterface } from 'node:readline'
-import type { Test } from 'tap'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import type { Command, EnvironmentCommand, Hello, Line, Report, WorkerCommand } from './protocol.ts'
 
@@ -28,7 +27,7 @@ export interface Adapter extends Hello {
 }
 
 export async function startAdapter(
-  t: Test,
+  t: { teardown(end: () => void): void },
   [program = '', ...args]: readonly string[],
   variables: Readonly<Record<string, string>> = {},
 ): Promise<Adapter> {

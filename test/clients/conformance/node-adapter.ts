@@ -1,20 +1,41 @@
 // The adapter for the Node.js client. README.md describes the protocol.
 import { AsyncResource } from 'node:async_hooks'
+import { subscribe } from 'node:diagnostics_channel'
 import { createInterface } from 'node:readline'
 import { isHoldfastError, LockClient } from '../../../src/client/index.ts'
-import type { Lock, LockSession, LockSummary, QueuePosition } from '../../../src/client/index.ts'
+import type {
+  GrantMessage,
+  Lock,
+  LockSession,
+  LockSummary,
+  LossMessage,
+  QueuePosition,
+  ReleaseMessage,
+  Trouble,
+  WatchEvent,
+} from '../../../src/client/index.ts'
 import { features, recipes } from './protocol.ts'
-import type { Command, Line, ListedLock, Report, Start } from './protocol.ts'
+import type { Command, EventReport, Line, ListedLock, ListenerReport, Report, Start } from './protocol.ts'
 
 const workFailure = new Error('the work failed')
-const codeOf = (error: unknown): string =>
-  error === workFailure ? 'work_failed' : isHoldfastError(error) ? error.code : String(error)
+const busyLock = new Error('the lock is busy')
+
+function codeOf(error: unknown): string {
+  if (error === workFailure) return 'work_failed'
+  if (error === busyLock) return 'lock_held'
+  return isHoldfastError(error) ? error.code : String(error)
+}
+
+function endedByOf(error: unknown): string | null {
+  return isHoldfastError(error) && error.code === 'lock_lost' ? (error.details.endedBy ?? null) : null
+}
 
 const clients = new Map<string, LockClient>()
 
-function clientFor({ endpoint, endpoints, key, keyFile }: Start): LockClient {
+function clientFor({ endpoint, endpoints, key, keyFile }: Start, onTrouble?: (trouble: Trouble) => void): LockClient {
   const client =
-    clients.get(endpoint) ?? new LockClient({ endpoints, ...(keyFile === undefined ? { key } : { keyFile }) })
+    clients.get(endpoint) ??
+    new LockClient({ endpoints, onTrouble, ...(keyFile === undefined ? { key } : { keyFile }) })
   clients.set(endpoint, client)
   return client
 }
@@ -31,15 +52,56 @@ function listed({ lock, holders }: LockSummary): ListedLock {
   return { lock, holders: holders.map(({ token, sequence, metadata }) => ({ token, sequence, metadata })) }
 }
 
+function reportOf(event: WatchEvent): EventReport {
+  return {
+    report: 'event',
+    type: event.type,
+    id: event.id,
+    ...('lock' in event && { lock: event.lock }),
+    ...('holder' in event && { token: event.holder.token, endedBy: event.endedBy ?? null }),
+  }
+}
+
+/** Subscribes to the channels, and returns the handler for `onTrouble`. The channels cover every client of the process. */
+function listen(hear: (event: Omit<ListenerReport, 'report'>) => void): (trouble: Trouble) => void {
+  subscribe('holdfast:grant', (message) => {
+    const { lock, token, waitedMs } = message as GrantMessage
+    hear({ event: 'grant', lock, token, waitedMs })
+  })
+  subscribe('holdfast:release', (message) => {
+    const { lock, token, heldMs } = message as ReleaseMessage
+    hear({ event: 'release', lock, token, heldMs })
+  })
+  subscribe('holdfast:loss', (message) => {
+    const { lock, token, error } = message as LossMessage
+    hear({ event: 'loss', lock, token, endedBy: endedByOf(error) ?? 'unknown' })
+  })
+  return ({ kind, lock }) => {
+    if (kind === 'renewal_late' || kind === 'unreachable' || kind === 'recovered') hear({ event: kind, lock })
+  }
+}
+
+interface RunningWork {
+  readonly locks: readonly Lock[]
+  resolve(): void
+  reject(error: Error): void
+  closeInside(): void
+}
+
 class Cell {
   readonly #name: string
+  readonly #recipe: Start['recipe']
   readonly #client: LockClient
   #session: LockSession | null = null
-  #work: { lock: Lock; resolve(): void; closeInside(): void; reject(error: Error): void } | null = null
+  #work: RunningWork | null = null
+  readonly #stopper = new AbortController()
 
   constructor(name: string, start: Start) {
     this.#name = name
-    this.#client = clientFor(start)
+    this.#recipe = start.recipe
+    const onTrouble =
+      start.recipe === 'listen' ? listen((event) => this.#report({ report: 'heard', ...event })) : undefined
+    this.#client = clientFor(start, onTrouble)
     this.#run(start).then(
       () => this.#report({ report: 'settled', code: null }),
       (error: unknown) => this.#report({ report: 'settled', code: codeOf(error) }),
@@ -49,11 +111,13 @@ class Cell {
   obey(line: Exclude<Command, { command: 'start' | 'shiftClock' }>): void {
     switch (line.command) {
       case 'check':
-        return this.#report({ report: 'checked', held: (this.#work?.lock.remainingMs() ?? 0) > 0 })
+        return void this.#check()
       case 'return':
         return this.#work?.resolve()
       case 'throw':
         return this.#work?.reject(workFailure)
+      case 'stop':
+        return this.#stopper.abort()
       case 'close':
         return this.#close(line.timeoutMs)
       case 'closeInside':
@@ -61,6 +125,13 @@ class Cell {
       case 'closeSession':
         return void this.#session?.close().then(() => this.#report({ report: 'closed' }))
     }
+  }
+
+  async #check(): Promise<void> {
+    if (this.#recipe === 'listen')
+      return this.#report({ report: 'checked', reachable: await this.#client.isReachable() })
+    const held = this.#work?.locks.every((lock) => lock.remainingMs() > 0) ?? false
+    this.#report({ report: 'checked', held })
   }
 
   #close(timeoutMs?: number): void {
@@ -79,7 +150,7 @@ class Cell {
       ...(this.#session === null && { ttlMs }),
       ...(start.reportQueue === true && { onQueued }),
     }
-    const work = ({ lock }: { lock: Lock }): Promise<void> => this.#hold(lock)
+    const work = ({ lock }: { lock: Lock }): Promise<void> => this.#hold({ locks: [lock], signal: lock.signal })
     const onError = (error: unknown): void => this.#report({ report: 'error', code: codeOf(error) })
     switch (recipe) {
       case 'acquire': {
@@ -96,6 +167,39 @@ class Cell {
         return client.once(name, 'only', work, options)
       case 'lead':
         return holder.lead(name, work, { value, onError, ...options })
+      case 'tryLock': {
+        const { ran } = await client.tryWithLock(name, options, work)
+        if (!ran) throw busyLock
+        return undefined
+      }
+      case 'withLocks':
+        return client.withLocks(start.locks ?? [], { ttlMs }, (held) => this.#hold(held))
+      case 'inspect':
+      case 'list':
+      case 'observe':
+      case 'watch':
+        return this.#read(recipe, start)
+      case 'listen':
+        this.#report({ report: 'listening' })
+        return new Promise(() => {})
+      case 'schedule':
+      case 'partitions':
+        throw new Error(`this adapter lacks the recipe ${recipe}`)
+    }
+  }
+
+  async #read(recipe: 'inspect' | 'list' | 'observe' | 'watch', { lock: name, prefix, after }: Start): Promise<void> {
+    const client = this.#client
+    const { signal } = this.#stopper
+    switch (recipe) {
+      case 'observe':
+        for await (const leader of client.observe(name, { signal }))
+          this.#report({ report: 'leader', token: leader?.token ?? null, value: leader?.value ?? null })
+        return
+      case 'watch':
+        for await (const event of client.watch(prefix === true ? { prefix: name } : name, { after, signal }))
+          this.#report(reportOf(event))
+        return
       case 'inspect': {
         const lock = await client.inspect(name)
         const waiters = lock.queue.map(({ sequence }) => sequence)
@@ -106,23 +210,20 @@ class Cell {
         for await (const lock of client.listLocks(name)) locks.push(listed(lock))
         return this.#report({ report: 'listed', locks })
       }
-      case 'schedule':
-      case 'partitions':
-        throw new Error(`this adapter lacks the recipe ${recipe}`)
     }
   }
 
-  #hold(lock: Lock): Promise<void> {
-    this.#report({ report: 'started', token: lock.token, sequence: lock.sequence })
+  #hold({ locks, signal }: { locks: readonly Lock[]; signal: AbortSignal }): Promise<void> {
+    const [{ token, sequence }] = locks as readonly [Lock]
+    this.#report({ report: 'started', token, sequence, tokens: locks.map((lock) => lock.token) })
     const onAbort = (): void => {
-      const { reason } = lock.signal
-      const endedBy = isHoldfastError(reason) && reason.code === 'lock_lost' ? (reason.details.endedBy ?? null) : null
-      this.#report({ report: 'stopped', code: codeOf(reason), endedBy })
+      const { reason } = signal
+      this.#report({ report: 'stopped', code: codeOf(reason), endedBy: endedByOf(reason) })
     }
-    lock.signal.addEventListener('abort', onAbort)
+    signal.addEventListener('abort', onAbort)
     const closeInside = AsyncResource.bind(() => this.#close())
-    return new Promise<void>((resolve, reject) => (this.#work = { lock, resolve, reject, closeInside })).finally(() =>
-      lock.signal.removeEventListener('abort', onAbort),
+    return new Promise<void>((resolve, reject) => (this.#work = { locks, resolve, reject, closeInside })).finally(() =>
+      signal.removeEventListener('abort', onAbort),
     )
   }
 
@@ -137,7 +238,9 @@ function shiftClock(byMs: number): void {
 }
 
 const cells = new Map<string, Cell>()
-console.log(JSON.stringify({ recipes, features }))
+console.log(
+  JSON.stringify({ recipes, features: [...features, 'tryLock', 'withLocks', 'observe', 'watch', 'listener', 'hints'] }),
+)
 for await (const text of createInterface({ input: process.stdin })) {
   const line: Line<Command> = JSON.parse(text)
   if (line.command === 'start') cells.set(line.cell, new Cell(line.cell, line))

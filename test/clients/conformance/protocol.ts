@@ -10,6 +10,9 @@ export type WorkerRecipe = (typeof workerRecipes)[number]
 /** The recipes that only read. They come with the feature `inspect`. */
 type ReadingRecipe = 'inspect' | 'list'
 
+/** The recipes of the cluster cells. Each comes with the feature of its name, and `listen` with `listener`. */
+type ClusterRecipe = 'tryLock' | 'withLocks' | 'observe' | 'watch' | 'listen'
+
 /** The parts of the protocol that an adapter has only if it lists them in `features`. */
 export const features = [
   'endpoints',
@@ -20,13 +23,20 @@ export const features = [
   'sequence',
   'inspect',
 ] as const
+/** Like `features`, for the parts that only the cluster cells use. */
+export const clusterFeatures = ['tryLock', 'withLocks', 'observe', 'watch', 'listener', 'hints', 'notices'] as const
 /** The parts that an adapter has unless it lists them in `without`. */
 const defaultFeatures = ['modes', 'close', 'limits'] as const
-export type Feature = (typeof features | typeof defaultFeatures)[number] | WorkerRecipe | 'environment'
+export type Feature =
+  | (typeof features | typeof clusterFeatures | typeof defaultFeatures)[number]
+  | WorkerRecipe
+  | 'environment'
 
 /** The driver skips the cells that need a feature that the adapter lacks. */
 export function hasFeature(adapter: Hello, feature: Feature): boolean {
   const declared = [...defaultFeatures, ...(adapter.features ?? [])]
+  // The notice stream carries the hints.
+  if (declared.includes('notices')) declared.push('hints')
   return declared.includes(feature) && adapter.without?.includes(feature) !== true
 }
 
@@ -48,7 +58,7 @@ interface WorkerOptions {
 }
 
 export interface Start extends WorkerOptions {
-  readonly recipe: Recipe | WorkerRecipe | ReadingRecipe
+  readonly recipe: Recipe | WorkerRecipe | ReadingRecipe | ClusterRecipe
   readonly endpoint: string
   /** All endpoints of the client, starting with `endpoint`. */
   readonly endpoints: readonly string[]
@@ -68,6 +78,12 @@ export interface Start extends WorkerOptions {
   /** Whether the call asks for its queue position, and reports `queued`. */
   readonly reportQueue?: true
   readonly metadata?: Readonly<Record<string, unknown>>
+  /** The names that `withLocks` uses instead of `lock`. */
+  readonly locks?: readonly string[]
+  /** Whether `watch` takes `lock` as a prefix. */
+  readonly prefix?: true
+  /** The ID of the event after which `watch` resumes. */
+  readonly after?: string
 }
 
 /** With the feature `environment`: a call on the client that takes all its connection settings from variables. */
@@ -83,7 +99,7 @@ export interface EnvironmentStart extends Omit<Start, 'endpoint' | 'endpoints' |
 
 export type Command =
   | ({ readonly command: 'start' } & Start)
-  | { readonly command: 'check' | 'return' | 'throw' | 'closeInside' | 'closeSession' }
+  | { readonly command: 'check' | 'return' | 'throw' | 'closeInside' | 'closeSession' | 'stop' }
   | { readonly command: 'close'; readonly timeoutMs?: number }
   | { readonly command: 'shiftClock'; readonly byMs: number }
 
@@ -98,19 +114,51 @@ export interface ListedLock {
   readonly waiters?: readonly number[]
 }
 
+/** An event of a watch. A field that the event lacks is null or absent. */
+export interface EventReport {
+  readonly report: 'event'
+  readonly type: string
+  readonly id?: string | null
+  readonly lock?: string | null
+  readonly token?: number | null
+  readonly endedBy?: string | null
+}
+
+/** An event of the client's listener. */
+export interface ListenerReport {
+  readonly report: 'heard'
+  readonly event: 'grant' | 'release' | 'loss' | 'renewal_late' | 'unreachable' | 'recovered'
+  readonly lock?: string | undefined
+  readonly token?: number
+  readonly waitedMs?: number
+  readonly heldMs?: number
+  readonly endedBy?: string
+}
+
 export type Report =
+  | EventReport
+  | ListenerReport
+  | { readonly report: 'listening' }
+  | { readonly report: 'leader'; readonly token: number | null; readonly value: unknown }
   | { readonly report: 'queued'; readonly sequence: number; readonly position: number | null }
   | { readonly report: 'listed'; readonly locks: readonly ListedLock[] }
-  | { readonly report: 'started'; readonly token: number; readonly sequence?: number }
+  | {
+      readonly report: 'started'
+      readonly token: number
+      readonly sequence?: number
+      readonly tokens?: readonly number[]
+    }
   | { readonly report: 'stopped'; readonly code: string; readonly endedBy: string | null }
   | { readonly report: 'checked'; readonly held: boolean }
+  | { readonly report: 'checked'; readonly reachable: boolean }
   | { readonly report: 'error'; readonly code: string; readonly message?: string }
   | { readonly report: 'settled'; readonly code: string | null; readonly message?: string }
   | { readonly report: 'closed' }
 
-export type WorkerCommand =
-  | { readonly command: 'check' | 'return' | 'throw'; readonly token: number }
-  | { readonly command: 'stop' }
+export interface WorkerCommand {
+  readonly command: 'check' | 'return' | 'throw'
+  readonly token: number
+}
 
 /** The fields of a worker's reports. Each call of its work is identified by its token. */
 export interface WorkerReports {

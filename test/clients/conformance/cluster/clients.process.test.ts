@@ -1,0 +1,12 @@
+// Runs the cheapest cluster cells with the Node.js client. clients.lease.release.test.ts runs all of them.
+import t from 'tap'
+import { adapters } from '../adapters.ts'
+import { runClusterCells } from './driver.ts'
+
+t.setTimeout(300_000)
+
+const select = /^(watch of a prefix|order of a lock's events|multi-lock that waits for one lock)$/
+
+t.test('the Node.js client watches and acquires locks through a gateway', { timeout: 300_000 }, async (t) => {
+  await runClusterCells(t, { command: adapters['Node.js'], select, routes: ['gateway'] })
+})
