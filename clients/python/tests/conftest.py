@@ -17,7 +17,7 @@ from unittest import mock
 import pytest
 
 import holdfast
-from holdfast._garbage import GarbageCollector
+from holdfast._leases.garbage import GarbageCollector
 from holdfast.testing import _end_test
 from support.clock import Clock
 from support.nodes import Operator, SecureNode, run_node, run_secure_node
@@ -114,23 +114,23 @@ def gate() -> Iterator[threading.Event]:
 @pytest.fixture
 def no_slowness_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keeps a slow machine from causing a warning, for tests that expect an empty log."""
-    monkeypatch.setattr("holdfast._transport._WARN_AFTER", 600)
-    monkeypatch.setattr("holdfast._schedule._LAST_CALL_TIMEOUT", 600)
+    monkeypatch.setattr("holdfast._calls.transport._WARN_AFTER", 600)
+    monkeypatch.setattr("holdfast._recipes.schedule._LAST_CALL_TIMEOUT", 600)
 
 
 @pytest.fixture(autouse=True)
 def _no_background_collections(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keeps a collection that one test has caused from running during another."""
-    monkeypatch.setattr("holdfast._request.collector", mock.Mock())
-    monkeypatch.setattr("holdfast._work_threads.collector", mock.Mock())
+    monkeypatch.setattr("holdfast._leases.claim.collector", mock.Mock())
+    monkeypatch.setattr("holdfast._recipes.work_threads.collector", mock.Mock())
 
 
 @pytest.fixture
 def only_client_collects(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Lets the client collect garbage without a rate limit. Python itself collects none, as in an idle process."""
-    monkeypatch.setattr("holdfast._request.collector", GarbageCollector())
-    monkeypatch.setattr("holdfast._garbage._INTERVAL_MIN", 0)
-    monkeypatch.setattr("holdfast._garbage._UNWIND_TIME", 0.2)
+    monkeypatch.setattr("holdfast._leases.claim.collector", GarbageCollector())
+    monkeypatch.setattr("holdfast._leases.garbage._INTERVAL_MIN", 0)
+    monkeypatch.setattr("holdfast._leases.garbage._UNWIND_TIME", 0.2)
     thresholds = gc.get_threshold()
     gc.set_threshold(1 << 30)
     yield

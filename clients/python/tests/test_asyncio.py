@@ -68,7 +68,7 @@ async def test_work_that_swallows_the_cancellation_still_raises(async_client, cl
 
 
 async def test_canceling_a_task_withdraws_its_request(async_client, operator, name, monkeypatch):
-    monkeypatch.setattr("holdfast._request._WITHDRAWAL_GRACE", 600)
+    monkeypatch.setattr("holdfast._leases.claim._WITHDRAWAL_GRACE", 600)
     async with async_client.lock(name):
         waiter = asyncio.create_task(async_client.acquire(name, wait=None))
         await until_async(lambda: operator.queue(name))

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from holdfast._http import Connection
+from holdfast._connections.http import Connection
 from support.nodes import run_cli
 from support.waiting import TIMEOUT, in_thread
 

@@ -7,8 +7,8 @@ import tempfile
 import pytest
 
 import holdfast
-from holdfast._files import Source
-from holdfast._tls import TlsFiles
+from holdfast._settings.files import Source
+from holdfast._settings.tls import TlsFiles
 from support.nodes import run_cli
 
 

@@ -11,8 +11,8 @@ import threading
 import pytest
 
 import holdfast
-from holdfast._cancellation import Cancellation
-from holdfast._lanes import Lane
+from holdfast._base.cancellation import Cancellation
+from holdfast._calls.lanes import Lane
 from support.stubs import Request, stay_silent
 from support.waiting import TIMEOUT, in_thread, until
 
@@ -193,7 +193,7 @@ def test_a_lane_admits_32_calls_at_once_96_more_after_half_of_their_time_and_the
     lane = Lane()
     cancellation = Cancellation()
     monkeypatch.setattr(cancellation, "check", lambda: clock.advance(400))
-    monkeypatch.setattr("holdfast._lanes.check_interval", lambda threads: 0)
+    monkeypatch.setattr("holdfast._calls.lanes.check_interval", lambda threads: 0)
     waits = []
     with contextlib.ExitStack() as calls, pytest.raises(holdfast.Unavailable, match=r"^unreachable"):
         for _ in range(1000):

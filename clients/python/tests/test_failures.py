@@ -10,7 +10,7 @@ import greenlet
 import pytest
 
 import holdfast
-from holdfast._failure import is_failure, uncaught_exception
+from holdfast._leases.failure import is_failure, uncaught_exception
 from support.holders import hold_in_task, hold_in_thread, outlast_ttl
 from support.processes import PROGRAMS, run_python
 from support.waiting import TIMEOUT, in_thread, until, until_async, wait_for_background_requests
@@ -269,7 +269,7 @@ def test_the_end_of_asyncio_run_releases_nothing_under_a_step_that_it_cancels(ur
 async def test_the_thread_of_such_a_step_keeps_its_renewals(
     async_client, operator, clock, name, gate, scope, monkeypatch
 ):
-    monkeypatch.setattr("holdfast._request._WITHDRAWAL_GRACE", 0)
+    monkeypatch.setattr("holdfast._leases.claim._WITHDRAWAL_GRACE", 0)
     steps = []
 
     async def work():

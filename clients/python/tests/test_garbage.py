@@ -10,7 +10,7 @@ from unittest import mock
 import pytest
 
 import holdfast
-from holdfast._garbage import GarbageCollector
+from holdfast._leases.garbage import GarbageCollector
 from support.waiting import TIMEOUT, until, until_async, wait_for_collections
 
 KINDS = ["partitions", "once", *(pytest.param(kind, marks=pytest.mark.release) for kind in ("schedule", "lead"))]
@@ -80,7 +80,7 @@ async def test_the_session_of_failed_asyncio_work_is_freed(work, async_client, n
 @pytest.mark.release
 def test_the_session_is_freed_after_a_handler_that_outlasts_the_first_collection(work, client, name):
     def on_error(_error):
-        until(lambda: holdfast._request.collector._collected_at > 0)
+        until(lambda: holdfast._leases.claim.collector._collected_at > 0)
         wait_for_collections()
 
     client.partitions(name, 1, work, on_error=on_error, retry_delay=600)
@@ -92,7 +92,7 @@ def test_complete_work_and_a_failed_block_cause_no_collection_but_a_stopped_work
         gate.set()
         lock.lost.wait()
 
-    collect_soon = holdfast._request.collector.collect_soon
+    collect_soon = holdfast._leases.claim.collector.collect_soon
     client.once(name, "only", lambda _lock: None)
     client.once(name, "only", lambda _lock: None)
     client.lead(name, lambda _lock: None)
@@ -108,8 +108,8 @@ def test_complete_work_and_a_failed_block_cause_no_collection_but_a_stopped_work
 def gc(monkeypatch):
     gc = mock.Mock()
     gc.get_threshold.return_value = (700, 10, 10)
-    monkeypatch.setattr("holdfast._garbage.gc", gc)
-    monkeypatch.setattr("holdfast._garbage._UNWIND_TIME", 0.001)
+    monkeypatch.setattr("holdfast._leases.garbage.gc", gc)
+    monkeypatch.setattr("holdfast._leases.garbage._UNWIND_TIME", 0.001)
     return gc
 
 
@@ -125,7 +125,7 @@ def test_garbage_is_collected_after_eight_replaced_threads(gc):
 
 def test_the_requests_of_one_minute_share_a_collection_at_its_end(gc, clock, monkeypatch):
     sleep = mock.Mock()
-    monkeypatch.setattr("holdfast._garbage.time", mock.Mock(sleep=sleep))
+    monkeypatch.setattr("holdfast._leases.garbage.time", mock.Mock(sleep=sleep))
     collector = GarbageCollector()
     collector.collect_soon()
     wait_for_collections()

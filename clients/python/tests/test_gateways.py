@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 import pytest
 
 import holdfast
-from holdfast._transport import _pause
+from holdfast._calls.transport import _pause
 from support.waiting import TIMEOUT, in_thread, until
 
 
@@ -142,7 +142,7 @@ def test_a_withdrawal_gets_one_attempt_during_the_pause_that_a_gateway_has_asked
             pauses.release()
             until(lambda: cancellation.is_canceled or may_continue.is_set())
 
-    monkeypatch.setattr("holdfast._cancellation.Cancellation.sleep", sleep)
+    monkeypatch.setattr("holdfast._base.cancellation.Cancellation.sleep", sleep)
     acquiring = in_thread(client.acquire, "a")
     assert pauses.acquire(timeout=TIMEOUT)
     closing = in_thread(client.close)

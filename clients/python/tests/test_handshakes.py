@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 import holdfast
-from holdfast._cancellation import Cancellation
-from holdfast._handshakes import ConnectionQueue, WaitingCall
-from holdfast._request import open_requests
+from holdfast._base.cancellation import Cancellation
+from holdfast._connections.dialer import ConnectionQueue, WaitingCall
+from holdfast._leases.claim import open_requests
 from support.stubs import Request
 from support.waiting import TIMEOUT, in_thread, until
 
@@ -309,7 +309,7 @@ def test_only_callers_without_a_lease_or_signals_sleep_longer_in_a_busy_process(
     [waiting] = [each for each in open_requests() if each.name == name and each is not held]
     assert in_thread(waiting.next_check).result(TIMEOUT) == 0.5
     with monkeypatch.context() as patch:
-        patch.setattr("holdfast._activity._running", set(range(200)))
+        patch.setattr("holdfast._leases.activity._running", set(range(200)))
         assert in_thread(waiting.next_check).result(TIMEOUT) == 5
         assert in_thread(held.next_check).result(TIMEOUT) == 0.5
         assert waiting.next_check() == 0.5
@@ -337,8 +337,8 @@ def test_after_a_202_no_queued_call_takes_the_connection_from_the_next_poll(serv
 
 
 def test_a_late_response_costs_neither_an_idle_connection_nor_that_of_the_hedge(serve, clock, monkeypatch):
-    monkeypatch.setattr("holdfast._transport._RESPONSE_TIMEOUT", 0.05)
-    monkeypatch.setattr("holdfast._connections._LATE_RESPONSE_TIMEOUT", TIMEOUT)
+    monkeypatch.setattr("holdfast._calls.transport._RESPONSE_TIMEOUT", 0.05)
+    monkeypatch.setattr("holdfast._connections.pool._LATE_RESPONSE_TIMEOUT", TIMEOUT)
     held = []
     node = serve(held.append)
     with holdfast.Client(node.url, timeout=600) as client:

@@ -8,8 +8,8 @@ import socket
 import pytest
 
 import holdfast
-from holdfast._http import Connection, HttpResponse, parse_simple_response
-from holdfast._settings import Endpoint
+from holdfast._connections.http import Connection, HttpResponse, parse_simple_response
+from holdfast._settings.credentials import Endpoint
 from support.waiting import TIMEOUT, in_thread
 
 USUAL_STATUS_LINES = [b"HTTP/1.1 200 OK", b"HTTP/1.1 202 Accepted", b"HTTP/1.1 409 Conflict", b"HTTP/1.1 503 "]
@@ -115,7 +115,7 @@ def test_any_response_is_parsed_as_by_http_client_wherever_it_is_split(draw, run
 
 @pytest.mark.parametrize("has_poll", [True, False])
 def test_a_request_that_exceeds_the_buffer_of_its_socket_arrives_whole_and_gets_its_response(monkeypatch, has_poll):
-    monkeypatch.setattr("holdfast._http._SEND_TIMEOUT", TIMEOUT)
+    monkeypatch.setattr("holdfast._connections.http._SEND_TIMEOUT", TIMEOUT)
     if not has_poll:
         monkeypatch.delattr(select, "poll")
     content = bytes(range(255)) * 10_000 + b"\xff"

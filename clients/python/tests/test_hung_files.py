@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import holdfast
-from holdfast._credential_reader import _Reader
+from holdfast._settings.credential_reader import _Reader
 from support.waiting import TIMEOUT, in_thread, until
 
 
@@ -23,8 +23,8 @@ def hang_reads(monkeypatch, gate):
         return read_bytes(path)
 
     def begin():
-        monkeypatch.setattr("holdfast._credential_reader.CLOCK_CHECK_INTERVAL", 0.05)
-        monkeypatch.setattr("holdfast._transport._REREAD_WAIT", 0.05)
+        monkeypatch.setattr("holdfast._settings.credential_reader.CLOCK_CHECK_INTERVAL", 0.05)
+        monkeypatch.setattr("holdfast._calls.transport._REREAD_WAIT", 0.05)
         monkeypatch.setattr(Path, "read_bytes", hang)
         return paths
 
@@ -105,7 +105,7 @@ async def test_a_slow_read_that_began_before_the_rotation_does_not_confirm_a_den
 
     read_since = _Reader.read_since
     monkeypatch.setattr(_Reader, "read_since", lambda *args, **options: gate.set() or read_since(*args, **options))
-    monkeypatch.setattr("holdfast._credential_reader.CLOCK_CHECK_INTERVAL", 0.05)
+    monkeypatch.setattr("holdfast._settings.credential_reader.CLOCK_CHECK_INTERVAL", 0.05)
     async with holdfast.AsyncClient(serve(accept_only("hf_new")).url, key_file=key_file) as client:
         monkeypatch.setattr(Path, "read_bytes", read_slowly)
         assert await client.leader("a") is None

@@ -6,10 +6,10 @@ import threading
 
 import pytest
 
-from holdfast._partitions import PartitionRequest
-from holdfast._states import ProtocolState
-from holdfast._tracking.idle_threads import IdleTimer
-from holdfast._tracking.leftover import Leftover
+from holdfast._leases.states import ProtocolState
+from holdfast._leases.tracking.idle_threads import IdleTimer
+from holdfast._leases.tracking.leftover import Leftover
+from holdfast._recipes.partitions import PartitionRequest
 from support.waiting import until
 
 

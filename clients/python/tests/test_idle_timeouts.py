@@ -6,8 +6,8 @@ import socket
 import pytest
 
 import holdfast
-from holdfast._http import Connection
-from holdfast._readiness import wait_until_readable
+from holdfast._connections.http import Connection
+from holdfast._connections.readiness import wait_until_readable
 from support.stubs import Request
 from support.waiting import TIMEOUT, in_thread, until
 

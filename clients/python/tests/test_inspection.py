@@ -48,7 +48,7 @@ def test_inspect_does_not_count_a_permit_in_cooldown_as_a_holder(client, name):
 
 
 def test_inspect_lists_more_holders_and_waiters_than_fit_on_a_page(client, operator, name, monkeypatch):
-    monkeypatch.setattr("holdfast._inspection._PAGE_SIZE", 50)
+    monkeypatch.setattr("holdfast._recipes.inspection._PAGE_SIZE", 50)
     with client.session() as session:
         tokens = [session.acquire(name, shared=True).token for _ in range(130)]
         for _ in range(110):
@@ -65,7 +65,7 @@ def test_inspect_lists_more_holders_and_waiters_than_fit_on_a_page(client, opera
 
 
 async def test_a_listing_follows_the_cursor(client, async_client, name, monkeypatch):
-    monkeypatch.setattr("holdfast._inspection._PAGE_SIZE", 2)
+    monkeypatch.setattr("holdfast._recipes.inspection._PAGE_SIZE", 2)
     prefix = f"{name}/a b&c/"
     with client.session() as session:
         session.acquire(f"{name}/other")

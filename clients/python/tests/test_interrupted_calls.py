@@ -48,7 +48,7 @@ class Billing:
 
 @pytest.fixture(params=["returns", pytest.param("raises", marks=release)])
 def billing(request, postgres, monkeypatch, only_client_collects):
-    monkeypatch.setattr("holdfast._work_threads._THREAD_AGE_MAX", 86_400)
+    monkeypatch.setattr("holdfast._recipes.work_threads._THREAD_AGE_MAX", 86_400)
     engine = sqlalchemy.create_engine(postgres.url.replace("postgresql:", "postgresql+psycopg2:"))
     with engine.begin() as connection:
         connection.exec_driver_sql(guard_sql(), execution_options={"no_parameters": True})

@@ -380,9 +380,9 @@ class Observer:
 
 @pytest.fixture
 def observer(operator, clock, caplog, monkeypatch):
-    monkeypatch.setattr("holdfast._request._WITHDRAWAL_GRACE", 0)
-    monkeypatch.setattr("holdfast._tracking.leftover._WARN_AFTER", 0)
-    monkeypatch.setattr("holdfast._clock.CLOCK_CHECK_INTERVAL", 0.02)
+    monkeypatch.setattr("holdfast._leases.claim._WITHDRAWAL_GRACE", 0)
+    monkeypatch.setattr("holdfast._leases.tracking.leftover._WARN_AFTER", 0)
+    monkeypatch.setattr("holdfast._base.clock.CLOCK_CHECK_INTERVAL", 0.02)
     return Observer(operator, clock, caplog)
 
 

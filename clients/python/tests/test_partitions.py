@@ -127,7 +127,7 @@ async def test_heartbeats_outlast_a_blocked_loop_and_an_async_handler_is_awaited
 @pytest.fixture
 def no_withdrawal_grace(monkeypatch):
     """Lets a block end without waiting for its release."""
-    monkeypatch.setattr("holdfast._request._WITHDRAWAL_GRACE", 0)
+    monkeypatch.setattr("holdfast._leases.claim._WITHDRAWAL_GRACE", 0)
 
 
 class AbandoningWork:

@@ -25,7 +25,7 @@ def test_every_grant_has_its_sequence_number(client, operator, name):
 
 
 def test_a_waiter_is_told_each_position_in_its_own_thread(client, operator, name, monkeypatch):
-    monkeypatch.setattr("holdfast._protocol._POLL", 0.1)
+    monkeypatch.setattr("holdfast._leases.protocol._POLL", 0.1)
     positions = queue.SimpleQueue()
     token = operator.acquire(name)
     ahead = in_thread(client.acquire, name)

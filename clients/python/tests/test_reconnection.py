@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 import holdfast
-from holdfast import _dialer, _readiness
-from holdfast._handshakes import Handshake
-from holdfast._states import ProtocolState
-from holdfast._thread_cache import ThreadCache
+from holdfast._base.thread_cache import ThreadCache
+from holdfast._connections import connector, readiness
+from holdfast._connections.dialer import Handshake
+from holdfast._leases.states import ProtocolState
 from support.pools import break_connections, close_connections, pools_of
 from support.stubs import Request, stay_silent
 from support.waiting import TIMEOUT, in_thread, until, until_async
@@ -24,7 +24,7 @@ GIL_HELD = TTL / 20
 @pytest.fixture
 def keep_gil(clock, monkeypatch, gate):
     """A function that simulates busy work: each wait takes one of its C calls, and new threads do not get to run."""
-    wait = _readiness._wait
+    wait = readiness._wait
     run = ThreadCache.run
 
     def wait_for_gil(connected, _timeout, **options):
@@ -36,7 +36,7 @@ def keep_gil(clock, monkeypatch, gate):
         run(threads, lambda: gate.wait() and function(), name=name)
 
     def begin():
-        monkeypatch.setattr(_readiness, "_wait", wait_for_gil)
+        monkeypatch.setattr(readiness, "_wait", wait_for_gil)
         monkeypatch.setattr(ThreadCache, "run", run_later)
 
     return begin
@@ -77,7 +77,7 @@ def test_a_renewal_needs_no_thread_for_an_ip_address_or_the_system_cas(client, n
     context = credentials.tls_context()
     close_connections(client)
     with monkeypatch.context() as patch:
-        patch.delattr(_dialer, "_Lookup")
+        patch.delattr(connector, "_Lookup")
         patch.delattr(ThreadCache, "run")
         assert credentials.tls_context(timeout=0) is context
         clock.advance(TTL / 2)
@@ -115,7 +115,7 @@ def test_closing_the_client_ends_a_call_that_waits_for_a_response(url, secure_op
 def slow_handshakes(monkeypatch):
     """The handshakes with the `ports` stay silent until `may_finish` is set. `begun` lists their ports."""
     slow = SimpleNamespace(ports=set(), begun=[], may_finish=threading.Event())
-    open_socket = _dialer.Dialer._open
+    open_socket = connector.Dialer._open
 
     def open_slowly(dialer, *arguments):
         if dialer.endpoint.port in slow.ports:
@@ -123,7 +123,7 @@ def slow_handshakes(monkeypatch):
             yield slow.may_finish.wait
         return (yield from open_socket(dialer, *arguments))
 
-    monkeypatch.setattr(_dialer.Dialer, "_open", open_slowly)
+    monkeypatch.setattr(connector.Dialer, "_open", open_slowly)
     yield slow
     slow.may_finish.set()
 
@@ -229,7 +229,7 @@ def test_an_interrupted_dial_ends_for_the_thread_that_continues_it():
         raise KeyboardInterrupt
         yield
 
-    dial = _dialer.Dial(Handshake(patience=1), interrupt())
+    dial = connector.Dial(Handshake(patience=1), interrupt())
     with pytest.raises(KeyboardInterrupt):
         dial.step(0)
     assert not dial.step(0)
@@ -240,11 +240,11 @@ def test_a_handshake_is_given_up_only_after_twenty_seconds(serve, monkeypatch):
     timeouts = []
 
     def stay_silent_once(dialer, *arguments):
-        monkeypatch.setattr(_dialer.Dialer, "_open", open_socket)
+        monkeypatch.setattr(connector.Dialer, "_open", open_socket)
         yield timeouts.append
 
-    open_socket = _dialer.Dialer._open
-    monkeypatch.setattr(_dialer.Dialer, "_open", stay_silent_once)
+    open_socket = connector.Dialer._open
+    monkeypatch.setattr(connector.Dialer, "_open", stay_silent_once)
     with holdfast.Client(serve(Request.succeed).url, timeout=600) as client:
         assert client.leader("a") is None
     assert 10 < timeouts[0] <= 20
@@ -261,8 +261,8 @@ def test_only_four_hung_handshakes_at_a_time_last_twenty_seconds(serve, clock, g
         yield hang
         return (yield from open_socket(dialer, *arguments))
 
-    open_socket = _dialer.Dialer._open
-    monkeypatch.setattr(_dialer.Dialer, "_open", open_after_gate)
+    open_socket = connector.Dialer._open
+    monkeypatch.setattr(connector.Dialer, "_open", open_after_gate)
     with holdfast.Client(serve(Request.succeed).url, timeout=600) as client:
         calls = [in_thread(client.leader, "a") for _ in range(4)]
         until(lambda: len(timeouts) == 4)

@@ -3,8 +3,8 @@
 import pytest
 
 import holdfast
-from holdfast._connections import Pool
-from holdfast._http import Connection
+from holdfast._connections.http import Connection
+from holdfast._connections.pool import Pool
 from holdfast.testing import _end_test
 from support.stubs import stay_silent
 from support.waiting import until

@@ -7,7 +7,7 @@ from unittest import mock
 import pytest
 
 import holdfast
-from holdfast._http import Connection
+from holdfast._connections.http import Connection
 from support.stubs import Request, stay_silent
 from support.waiting import TIMEOUT, in_thread, until
 
@@ -158,7 +158,7 @@ def test_a_free_lock_is_granted_elsewhere_before_a_frozen_node_has_used_a_long_p
     serve, url, name, clock, monkeypatch
 ):
     # The caller does not wait for this read in the background, so it must not advance the clock.
-    monkeypatch.setattr("holdfast._connections._LATE_RESPONSE_TIMEOUT", 0)
+    monkeypatch.setattr("holdfast._connections.pool._LATE_RESPONSE_TIMEOUT", 0)
     frozen = serve(stay_silent)
 
     def receive(connection, **timeouts):

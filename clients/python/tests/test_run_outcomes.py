@@ -174,7 +174,7 @@ def test_a_mark_has_no_effect_on_another_lock(client, operator, name):
 
 
 async def test_a_thread_that_outlives_its_canceled_block_can_mark_the_run(async_client, operator, name, monkeypatch):
-    monkeypatch.setattr("holdfast._request._WITHDRAWAL_GRACE", 0)
+    monkeypatch.setattr("holdfast._leases.claim._WITHDRAWAL_GRACE", 0)
     began = threading.Event()
 
     def work(lock):

@@ -5,7 +5,7 @@ import ssl
 import pytest
 
 import holdfast
-from holdfast._tls import TlsFiles
+from holdfast._settings.tls import TlsFiles
 from support.processes import free_port
 from support.stubs import Request
 from support.waiting import until

@@ -6,8 +6,8 @@ import threading
 import pytest
 
 import holdfast
-from holdfast._http import CONTENT_BYTES_MAX
-from holdfast._states import ProtocolState
+from holdfast._connections.http import CONTENT_BYTES_MAX
+from holdfast._leases.states import ProtocolState
 from support.processes import PROGRAMS, run_python
 from support.sessions import TTL, is_open, renew
 from support.waiting import TIMEOUT, in_thread, until
@@ -314,7 +314,7 @@ def test_a_lock_is_released_even_if_no_thread_can_start(session, operator, name,
         raise RuntimeError("can't start new thread")
 
     with monkeypatch.context() as patch, session.lock(name):
-        patch.setattr("holdfast._thread_cache.ThreadCache.run", fail)
+        patch.setattr("holdfast._base.thread_cache.ThreadCache.run", fail)
     assert operator.is_free(name)
 
 

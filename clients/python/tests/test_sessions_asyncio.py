@@ -81,7 +81,7 @@ async def test_closing_waits_for_the_thread_of_a_canceled_block(async_client, op
 async def test_a_thread_that_may_be_unrelated_delays_the_release_only_as_an_expiry_would(
     async_client, operator, clock, name, gate, monkeypatch
 ):
-    monkeypatch.setattr("holdfast._request._WITHDRAWAL_GRACE", 0)
+    monkeypatch.setattr("holdfast._leases.claim._WITHDRAWAL_GRACE", 0)
     async with async_client.session() as session:
         locks = asyncio.Queue()
         task = await start_block(session, name, lambda lock: asyncio.gather(locks.put(lock), asyncio.Event().wait()))

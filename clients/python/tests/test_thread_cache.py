@@ -5,14 +5,14 @@ import threading
 
 import pytest
 
-from holdfast import _thread_cache
+from holdfast._base import thread_cache
 from support.processes import PROGRAMS, run_python
 from support.waiting import TIMEOUT, until
 
 
 @pytest.fixture
 def cache():
-    cache = _thread_cache.ThreadCache()
+    cache = thread_cache.ThreadCache()
     yield cache
     cache.close()
 
@@ -24,7 +24,7 @@ def thread_of_a_call(cache):
 
 
 def test_an_idle_thread_is_reused_until_the_cache_is_closed(cache, monkeypatch):
-    monkeypatch.setattr(_thread_cache, "_IDLE_LIMIT", 600)
+    monkeypatch.setattr(thread_cache, "_IDLE_LIMIT", 600)
     thread = thread_of_a_call(cache)
     until(lambda: cache._idle)
     assert thread_of_a_call(cache) is thread

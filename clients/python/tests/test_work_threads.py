@@ -13,7 +13,7 @@ from support.waiting import TIMEOUT, until
 @pytest.fixture(params=["partitions", pytest.param("schedule", marks=pytest.mark.release)])
 def repeat(request, client, name, monkeypatch):
     """Starts a worker that calls the work again and again."""
-    monkeypatch.setattr("holdfast._work_threads._THREAD_AGE_MAX", 600)
+    monkeypatch.setattr("holdfast._recipes.work_threads._THREAD_AGE_MAX", 600)
     if request.param == "schedule":
         return lambda work: client.schedule(name, "*/2 * * * * *", work, retry_delay=0)
     return lambda work: client.partitions(name, 1, work, retry_delay=0.01)
@@ -58,8 +58,8 @@ def test_a_broken_thread_local_resource_fails_only_one_call(repeat):
 def test_work_that_never_raises_gets_a_new_thread_after_the_maximum_age(repeat, monkeypatch):
     threads = []
     collector = mock.Mock()
-    monkeypatch.setattr("holdfast._work_threads.collector", collector)
-    monkeypatch.setattr("holdfast._work_threads.now", lambda: 300 * len(threads))
+    monkeypatch.setattr("holdfast._recipes.work_threads.collector", collector)
+    monkeypatch.setattr("holdfast._recipes.work_threads.now", lambda: 300 * len(threads))
     with repeat(lambda lock: threads.append(threading.current_thread())):
         until(lambda: len(threads) >= 3)
         assert threads[0] is threads[1] is not threads[2]
@@ -67,7 +67,7 @@ def test_work_that_never_raises_gets_a_new_thread_after_the_maximum_age(repeat, 
 
 
 def test_the_thread_of_a_partition_that_has_moved_ends(client, name, monkeypatch):
-    monkeypatch.setattr("holdfast._work_threads._THREAD_AGE_MAX", 0.01)
+    monkeypatch.setattr("holdfast._recipes.work_threads._THREAD_AGE_MAX", 0.01)
     threads = []
 
     def work(lock):

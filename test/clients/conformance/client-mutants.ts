@@ -39,12 +39,13 @@ const ofExample = (
   edits: edits.map(([find, put]) => ({ file: 'holdfast.py', find, put })),
 })
 
-const protocol = '_protocol.py'
-const transport = '_transport.py'
-const routing = '_routing.py'
-const clock = '_clock.py'
-const partitions = '_partitions.py'
-const schedule = '_schedule.py'
+const protocol = '_leases/protocol.py'
+const transport = '_calls/transport.py'
+const pool = '_connections/pool.py'
+const routing = '_calls/routing.py'
+const clock = '_base/clock.py'
+const partitions = '_recipes/partitions.py'
+const schedule = '_recipes/schedule.py'
 const clockBody = '    if sys.platform == "linux":'
 
 const waitForLoss = '        until = math.inf if timeout is None else now() + timeout\n'
@@ -81,7 +82,7 @@ export const clientMutants: readonly ClientMutant[] = [
     [protocol, 'body, {"requestId": self._id}', 'body, {}'],
   ),
   mutant('does not confirm the grant of a run', 'grant that never arrives', [
-    '_options.py',
+    '_settings/options.py',
     'confirm=True',
     'confirm=None',
   ]),
@@ -129,14 +130,14 @@ export const clientMutants: readonly ClientMutant[] = [
   mutant(
     'closes working connections when a new one fails, and gives renewals no other',
     'own waiters behind a connection limit',
-    ['_connections.py', 'if reserved:', 'if True:'],
-    ['_connections.py', 'if self._urgent_queue.offer(', 'if not connection.was_idle and self._urgent_queue.offer('],
-    ['_connections.py', 'if not self._urgent_queue.offer(connection):', 'if True:'],
-    ['_connections.py', 'return self._idle.take(', 'return None if reserved else self._idle.take('],
+    [pool, 'if reserved:', 'if True:'],
+    [pool, 'if self._urgent_queue.offer(', 'if not connection.was_idle and self._urgent_queue.offer('],
+    [pool, 'if not self._urgent_queue.offer(connection):', 'if True:'],
+    [pool, 'return self._idle.take(', 'return None if reserved else self._idle.take('],
   ),
   mutant('ignores Retry-After', 'own waiters behind a rate limit', [transport, 'in (429, 503)', 'in ()']),
   mutant('ends a campaign after a denial', 'key that arrives late', [
-    '_election.py',
+    '_recipes/election.py',
     'self._retry_denied = retry_denied',
     'self._retry_denied = False',
   ]),
@@ -152,12 +153,12 @@ export const clientMutants: readonly ClientMutant[] = [
     'pass',
   ]),
   mutant('releases the lock of running work when it closes', 'closed', [
-    '_request.py',
+    '_leases/claim.py',
     'if not self.is_taken:',
     'if True:',
   ]),
   mutant('publishes the value of a leader under another name', 'value of a leader', [
-    '_options.py',
+    '_settings/options.py',
     '| {"value": value}',
     '| {"leader": value}',
   ]),

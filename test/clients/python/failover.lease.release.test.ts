@@ -58,7 +58,7 @@ t.test('a holder with a long TTL outlives the only node that it was configured w
   added.start({ members: second, join: first })
   await old.ready()
   const source = `
-holdfast._routing._REFRESH_INTERVAL = 1
+holdfast._calls.routing._REFRESH_INTERVAL = 1
 client = holdfast.Client(ttl=3600, timeout=600)
 lock = client.acquire("moving")
 print("held")

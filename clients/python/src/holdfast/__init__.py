@@ -7,11 +7,10 @@
 """
 
 from ._asyncio import AsyncClient, AsyncLock, AsyncSession
+from ._base.clock import now
 from ._blocking import Client, Lock, Running, Session
 from ._blocks import AsyncBlock, AsyncLockBlock, Block, LockBlock
-from ._clock import now
 from ._core import OnceResult
-from ._election import Leader
 from ._errors import (
     AccessDenied,
     AttemptsExhausted,
@@ -25,9 +24,10 @@ from ._errors import (
     StaleToken,
     Unavailable,
 )
-from ._inspection import Holder, LockInfo, LockSummary, Waiter
-from ._options import HoldOptions, LockOptions, PartitionOptions, RunOptions, ScheduleOptions, SessionOptions
-from ._request import QueuePosition
+from ._leases.claim import QueuePosition
+from ._recipes.election import Leader
+from ._recipes.inspection import Holder, LockInfo, LockSummary, Waiter
+from ._settings.options import HoldOptions, LockOptions, PartitionOptions, RunOptions, ScheduleOptions, SessionOptions
 from ._uninterrupted import uninterrupted
 
 __version__ = "2.0.0"

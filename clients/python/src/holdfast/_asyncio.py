@@ -11,15 +11,20 @@ from concurrent.futures import Future
 from datetime import date
 from typing import Any, Self, Unpack, overload
 
+from ._base.cancellation import Cancellation
+from ._base.clock import Duration, now
+from ._base.waitable import Waitable
 from ._blocks import AsyncBlock, AsyncLockBlock, awaited
-from ._cancellation import Cancellation
-from ._clock import Duration, now
 from ._closing import Closing, Wait
 from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, done_elsewhere
-from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError, logger
-from ._inspection import LockInfo, LockSummary, lock_pages, read_call, read_lock
-from ._options import (
+from ._leases.claim import QueueHandler, Request, logging_handler_failure
+from ._leases.session import SessionRequest
+from ._leases.tracking.leftover import BlockWork, Leftover
+from ._recipes.election import Campaign, ErrorHandler, Leader, leader_in, leaders
+from ._recipes.inspection import LockInfo, LockSummary, lock_pages, read_call, read_lock
+from ._recipes.worker import Worker, WorkRequest, current_work
+from ._settings.options import (
     HoldOptions,
     LockOptions,
     PartitionOptions,
@@ -33,12 +38,7 @@ from ._options import (
     run_fields,
     wait_seconds,
 )
-from ._request import QueueHandler, Request, logging_handler_failure
-from ._session import SessionRequest
-from ._tracking.leftover import BlockWork, Leftover
 from ._uninterrupted import anyio_shield
-from ._waitable import Waitable
-from ._worker import Worker, WorkRequest, current_work
 
 _ENDED_TASK = object()
 _SHUTDOWN_WAIT = 0.25

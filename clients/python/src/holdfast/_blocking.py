@@ -9,15 +9,20 @@ from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import date
 from typing import Any, Self, Unpack
 
+from ._base.clock import Duration
 from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
-from ._clock import Duration
 from ._closing import Closing, Wait, WorkerClosing, block_on
 from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, done_elsewhere
-from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError
-from ._failure import is_failure
-from ._inspection import LockInfo, LockSummary, lock_pages, read_call, read_lock
-from ._options import (
+from ._leases.claim import QueueHandler, Request, logging_handler_failure
+from ._leases.failure import is_failure
+from ._leases.session import SessionRequest
+from ._leases.states import ClientState
+from ._recipes.election import Campaign, ErrorHandler, Leader, leader_in, leaders
+from ._recipes.inspection import LockInfo, LockSummary, lock_pages, read_call, read_lock
+from ._recipes.work_threads import WorkThreads
+from ._recipes.worker import Worker, WorkRequest, current_work
+from ._settings.options import (
     HoldOptions,
     LockOptions,
     PartitionOptions,
@@ -31,11 +36,6 @@ from ._options import (
     run_fields,
     wait_seconds,
 )
-from ._request import QueueHandler, Request, logging_handler_failure
-from ._session import SessionRequest
-from ._states import ClientState
-from ._work_threads import WorkThreads
-from ._worker import Worker, WorkRequest, current_work
 
 
 class LostEvent:

@@ -12,7 +12,7 @@ from contextvars import ContextVar
 from types import AsyncGeneratorType, GeneratorType
 from typing import TYPE_CHECKING, Any
 
-from ._options import reject_generator
+from ._settings.options import reject_generator
 
 NEEDS_ASYNC_CLIENT = "the work is an async function, which needs holdfast.AsyncClient"
 

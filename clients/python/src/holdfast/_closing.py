@@ -23,18 +23,18 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from ._activity import Activity
-from ._clock import CLOCK_CHECK_INTERVAL, now
+from ._base.clock import CLOCK_CHECK_INTERVAL, now
+from ._base.waitable import Waitable
 from ._errors import logger
-from ._failure import GRACE_PERIOD, is_failure, uncaught_exception
+from ._leases.activity import Activity
+from ._leases.claim import Request, held_locks
+from ._leases.failure import GRACE_PERIOD, is_failure, uncaught_exception
+from ._leases.session import SessionRequest
+from ._leases.states import ClientState
+from ._leases.tracking.submissions import unrecorded_threads
 from ._process import Process
-from ._request import Request, held_locks
-from ._schedule import Scheduler
-from ._session import SessionRequest
-from ._states import ClientState
-from ._tracking.submissions import unrecorded_threads
-from ._waitable import Waitable
-from ._worker import Worker
+from ._recipes.schedule import Scheduler
+from ._recipes.worker import Worker
 
 _REPORT_AFTER = 15.0
 # How long a call waits if it has inherited the context of work, which may be waiting for that call.

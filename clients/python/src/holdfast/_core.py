@@ -9,15 +9,26 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal
 
+from ._base.cancellation import Cancellation
+from ._base.clock import Duration, now, seconds
+from ._base.thread_cache import ThreadCache
 from ._blocks import decorated_locks
-from ._cancellation import Cancellation
-from ._clock import Duration, now, seconds
+from ._calls.routing import Router
+from ._calls.transport import Call, Json, Transport
 from ._closing import Closing, SessionClosing, Wait, enter_block, wait_until_closed
-from ._credential_reader import CredentialReader
 from ._errors import HoldfastError, LockLost, logger
-from ._files import FilePath
-from ._inspection import Reader
-from ._options import (
+from ._leases.claim import QueueHandler, Request
+from ._leases.session import MemberRequest, SessionRequest
+from ._leases.states import ClientState
+from ._leases.tracking.submissions import record_submissions, trace_context
+from ._process import Process
+from ._recipes.inspection import Reader
+from ._recipes.partitions import PartitionWorker
+from ._recipes.schedule import Scheduler
+from ._settings.credential_reader import CredentialReader
+from ._settings.credentials import Credentials, parse_endpoints
+from ._settings.files import FilePath
+from ._settings.options import (
     HoldOptions,
     PartitionOptions,
     ScheduleOptions,
@@ -31,17 +42,6 @@ from ._options import (
     wait_seconds,
     with_value,
 )
-from ._partitions import PartitionWorker
-from ._process import Process
-from ._request import QueueHandler, Request
-from ._routing import Router
-from ._schedule import Scheduler
-from ._session import MemberRequest, SessionRequest
-from ._settings import Credentials, parse_endpoints
-from ._states import ClientState
-from ._thread_cache import ThreadCache
-from ._tracking.submissions import record_submissions, trace_context
-from ._transport import Call, Json, Transport
 
 
 @dataclass(frozen=True)

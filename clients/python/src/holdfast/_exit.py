@@ -9,13 +9,13 @@ import asyncio
 import atexit
 import threading
 
-from ._activity import Activity, open_activities
-from ._clock import now
+from ._base.clock import now
 from ._errors import ClientClosed, logger
-from ._failure import is_failure, uncaught_exception
-from ._request import Request
-from ._schedule import Scheduler
-from ._worker import close_all
+from ._leases.activity import Activity, open_activities
+from ._leases.claim import Request
+from ._leases.failure import is_failure, uncaught_exception
+from ._recipes.schedule import Scheduler
+from ._recipes.worker import close_all
 
 _GRACE = 3.0
 _exiting_thread: threading.Thread | None = None

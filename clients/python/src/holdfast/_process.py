@@ -5,17 +5,17 @@ import socket
 import threading
 import weakref
 
-from ._activity import Activity
-from ._cancellation import Cancellation
+from ._base.cancellation import Cancellation
+from ._base.thread_cache import ThreadCache
+from ._base.waitable import Waitable
+from ._calls.transport import Transport
 from ._errors import ClientClosed
 from ._exit import is_too_late
-from ._request import Request, held_locks
-from ._schedule import Scheduler
-from ._states import ClientState
-from ._thread_cache import ThreadCache
-from ._transport import Transport
-from ._waitable import Waitable
-from ._worker import close_all
+from ._leases.activity import Activity
+from ._leases.claim import Request, held_locks
+from ._leases.states import ClientState
+from ._recipes.schedule import Scheduler
+from ._recipes.worker import close_all
 
 
 class Process(Waitable):

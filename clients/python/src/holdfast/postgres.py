@@ -15,9 +15,10 @@ from importlib import resources
 from time import sleep
 from typing import Any
 
-from ._clock import Duration, seconds
+from ._base.clock import Duration, seconds
 from ._core import BaseLock
 from ._errors import GuardRequired, HoldfastError, StaleToken
+from ._leases.claim import open_requests
 from ._nesting import (
     IDENTITY_COLUMN,
     POLL_SECONDS,
@@ -27,7 +28,6 @@ from ._nesting import (
     find_outer_transactions,
     remember,
 )
-from ._request import open_requests
 
 __all__ = ["guard_errors", "guard_sql", "guard_transaction", "guard_transaction_async"]
 

@@ -9,13 +9,13 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
+from ._base.clock import now
 from ._blocking import Client
-from ._clock import now
+from ._calls.transport import Call, lock_path
 from ._core import BaseClient
 from ._errors import LockLost
-from ._request import Request, open_requests
-from ._session import MemberRequest, SessionRequest
-from ._transport import Call, lock_path
+from ._leases.claim import Request, open_requests
+from ._leases.session import MemberRequest, SessionRequest
 
 __all__ = ["holdfast_client", "holdfast_url", "lose_lock"]
 

@@ -8,7 +8,7 @@ import pytest
 import truststore
 
 import holdfast
-from holdfast import _dialer
+from holdfast._connections import connector
 from support.pools import close_connections, pools_of
 from support.waiting import until
 
@@ -40,7 +40,7 @@ def wraps(monkeypatch):
 def test_truststore_performs_the_handshake_only_where_it_verifies_the_certificate(
     secure_options, name, wraps, monkeypatch, has_native_verifier
 ):
-    monkeypatch.setattr(_dialer, "_HAS_NATIVE_VERIFIER", has_native_verifier)
+    monkeypatch.setattr(connector, "_HAS_NATIVE_VERIFIER", has_native_verifier)
     with holdfast.Client(**secure_options) as client:
         client.acquire(f"billing/{name}").release()
     assert {bool(certificate) for certificate in wraps.certificates} == {has_native_verifier}
@@ -49,7 +49,7 @@ def test_truststore_performs_the_handshake_only_where_it_verifies_the_certificat
 def test_a_renewal_neither_waits_for_a_handshake_of_truststore_nor_shortens_it(
     secure_options, name, clock, wraps, monkeypatch
 ):
-    monkeypatch.setattr(_dialer, "_HAS_NATIVE_VERIFIER", True)
+    monkeypatch.setattr(connector, "_HAS_NATIVE_VERIFIER", True)
     with holdfast.Client(**secure_options, ttl=TTL) as client, client.lock(f"billing/{name}") as lock:
         [pool] = pools_of(client)
         busy = pool.take_idle(reserved=True, idle_after=-math.inf)

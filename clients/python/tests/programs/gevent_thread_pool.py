@@ -5,7 +5,7 @@ import threading
 import gevent
 import gevent.monkey
 
-from holdfast._thread_cache import ThreadCache
+from holdfast._base.thread_cache import ThreadCache
 
 gevent.monkey.patch_all(ssl=False)
 cache = ThreadCache()

@@ -5,7 +5,7 @@ import sys
 from unittest import mock
 
 import holdfast
-from holdfast._tracking.submissions import Job, calling_work
+from holdfast._leases.tracking.submissions import Job, calling_work
 
 _, url, target, replacement = sys.argv
 threads = concurrent.futures.ThreadPoolExecutor()

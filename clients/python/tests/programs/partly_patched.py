@@ -4,7 +4,7 @@ import socket
 import sys
 import threading
 
-from holdfast._readiness import wait_until_readable
+from holdfast._connections.readiness import wait_until_readable
 
 library, *omitted = sys.argv[1:]
 if library == "gevent":

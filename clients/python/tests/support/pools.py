@@ -2,7 +2,7 @@
 
 import math
 
-from holdfast._cancellation import _shut_down
+from holdfast._base.cancellation import _shut_down
 
 
 def pools_of(client):

@@ -39,7 +39,7 @@ def wait_for_heartbeat(running: holdfast.Running) -> None:
 
 def wait_for_background_requests(name: str) -> None:
     """Waits until no client has anything left to do for the locks whose names start with `name`."""
-    until(lambda: not any(request.name.startswith(name) for request in holdfast._request.open_requests()))
+    until(lambda: not any(request.name.startswith(name) for request in holdfast._leases.claim.open_requests()))
 
 
 def wait_for_collections() -> None:

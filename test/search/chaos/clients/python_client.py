@@ -13,7 +13,7 @@ import threading
 import time
 
 import holdfast
-from holdfast._transport import Transport
+from holdfast._calls.transport import Transport
 
 PLAN = json.loads(sys.argv[1])
 OPTIONS = {"endpoints": PLAN["endpoints"], "owner": PLAN["name"], "ttl": 4}

@@ -1,5 +1,6 @@
 """Prints the changes that break programs, given the source directories of an old and a new Python client."""
 
+import itertools
 import sys
 from collections.abc import Iterator
 
@@ -30,9 +31,20 @@ def dropped_exports(old: griffe.Module, new: griffe.Module) -> Iterator[str]:
             yield from dropped_exports(module, new.modules[name])
 
 
+def is_private_change(breakage: griffe.Breakage) -> bool:
+    """Griffe knows a base class by the private module that defines it, and takes every constructor for public."""
+    if breakage.kind is griffe.BreakageKind.CLASS_REMOVED_BASE:
+        return class_names(breakage.old_value) <= class_names(breakage.obj.bases)
+    return breakage.obj.path.endswith(".BaseLock.__init__")
+
+
+def class_names(bases: list[griffe.Expr | str]) -> set[str]:
+    return {(base if isinstance(base, str) else base.canonical_path).rpartition(".")[2] for base in bases}
+
+
 def main() -> None:
     old, new = map(load, sys.argv[1:])
-    for breakage in griffe.find_breaking_changes(old, new):
+    for breakage in itertools.filterfalse(is_private_change, griffe.find_breaking_changes(old, new)):
         values = (breakage.old_value, breakage.new_value)
         parameter = next((f"({value.name})" for value in values if isinstance(value, griffe.Parameter)), "")
         print(f"{breakage.obj.path}{parameter}: {breakage.kind.value}")

@@ -1,0 +1,1 @@
+"""Calls to the cluster: which node gets each attempt, and when it is retried or hedged."""

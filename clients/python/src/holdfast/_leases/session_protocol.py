@@ -1,0 +1,271 @@
+"""The calls of a session, and those of its members. `docs/reference/client-protocol.md` explains the rules."""
+
+import contextlib
+import math
+import secrets
+from typing import TYPE_CHECKING
+
+from .._base.clock import backoff, now
+from .._calls.transport import Call, Json, Response
+from .._errors import HoldfastError, LockLost, ResponseTooLarge, SessionEnded, logger
+from .lease import deadline_in
+from .protocol import LockProtocol, MultiLockProtocol, tokens_in
+from .renewal import LOST_WORK_WAIT, LeaseProtocol
+from .states import ProtocolState
+
+if TYPE_CHECKING:
+    from .session import MemberRequest, SessionRequest
+
+_WORK_CHECK_INTERVAL = 0.05
+
+
+def opening_call(fields: Json) -> Call:
+    body = fields | {"supportsRevoke": True, "requestId": secrets.token_hex(16)}
+    return Call("POST", "/v1/sessions", body, {"ttlMs": body["ttlMs"]})
+
+
+def closing_call(session: str, cluster: str | None) -> Call:
+    return Call("DELETE", f"/v1/sessions/{session}", cluster=cluster, lane="release")
+
+
+class SessionProtocol(LeaseProtocol):
+    def __init__(self, session: SessionRequest) -> None:
+        super().__init__(session)
+        self._session = session
+        # How many locks the session has lost, according to its renewals.
+        self._lost_count = 0
+        # Whether it may have lost a lock that no renewal has listed.
+        self._is_in_doubt = False
+
+    def run(self) -> None:
+        with self._recording_failure():
+            self._open()
+            self._keep_alive()
+            self._end_members()
+            self._close()
+        if self._session.grant and self._session.failure is not None:
+            logger.warning("%s was not closed, and expires: %s", self._session.subject, self._session.failure)
+
+    def _open(self) -> None:
+        session = self._session
+        until = now() + session.timeout
+        while not session.grant:
+            try:
+                response = self._call(opening_call(session.fields), until)
+                session.id = response.body["session"]
+                session.cluster = response.cluster
+                self._begin_lease(response, until)
+                session.grant = response.body
+            except LockLost:
+                # The response was lost or late. That session has no locks, so it can be left to expire.
+                if now() >= until:
+                    raise
+        logger.debug("opened %s", session.subject)
+        session.advance(ProtocolState.HOLDING)
+
+    # Renewing.
+
+    def _renew(self, grant: Json, until: float) -> Response:
+        session = self._session
+        call = Call("POST", f"/v1/sessions/{session.id}/renew", {}, {"session": session.id}, lane="renew")
+        call.cluster = session.cluster
+        held_before = session.holder_count()
+        response = self._call(call, until)
+        session.record_taken(response.body.get("taken", []))
+        lost_count = response.body.get("lost", 0)
+        is_missing_locks = response.body["requests"] < min(held_before, session.holder_count())
+        self._is_in_doubt |= is_missing_locks or lost_count > self._lost_count
+        self._lost_count = lost_count
+        return response
+
+    def _try_to_renew(self) -> None:
+        super()._try_to_renew()
+        if self._is_in_doubt:
+            self._try_to_find_lost_locks()
+        # An exception from a signal handler can end a caller just before it starts its release.
+        for member in self._session.activities():
+            member.resume_if_left()
+
+    def _try_to_find_lost_locks(self) -> None:
+        try:
+            self._find_lost_locks()
+            self._is_in_doubt = False
+        except ResponseTooLarge as error:
+            # No retry can succeed, and further renewals would extend locks that have passed to other holders.
+            self._session.lose(LockLost(f"it cannot find out which of its locks have ended, because {error.detail}"))
+        except HoldfastError as error:
+            logger.debug(
+                "the read of %s failed, and is repeated after its next renewal: %s", self._session.subject, error
+            )
+
+    def _find_lost_locks(self) -> None:
+        """Asks which grants the session still has, because the list in a renewal is limited."""
+        session = self._session
+        # A lock that is granted during the read may be missing from the response.
+        holders = session.holders()
+        held = self._read_tokens()
+        for token in (holders.keys() - held) & session.holders().keys():
+            if holders[token].detect_loss() is None:
+                holders[token].lose_grant(token, LockLost("another client ended it"))
+
+    def _read_tokens(self) -> set[int]:
+        try:
+            return set(self._read("/tokens")["tokens"])
+        except HoldfastError as error:
+            if error.code != "not_found":
+                raise
+        # A node of release 2.0.0 can only send the whole session, with the names of all its locks.
+        return {each["token"] for each in self._read("")["holds"]}
+
+    def _read(self, path: str) -> Json:
+        session = self._session
+        call = Call("GET", f"/v1/sessions/{session.id}{path}", expect={"session": session.id}, may_be_too_large=True)
+        call.cluster = session.cluster
+        return self._call(call, self._renew_at).body
+
+    # Closing.
+
+    def _end_members(self) -> None:
+        session = self._session
+        if session.loss is not None:
+            logger.warning("%s", session.loss.detail)
+        for member in session.activities():
+            if session.loss is not None:
+                member.detect_loss()
+            elif session.is_abandoned:
+                member.abandon()
+            elif member.is_manual() and session.releases_manual_locks:
+                member.finish(None)
+
+    def _close(self) -> None:
+        """Closing releases all locks, so it must wait for the work under lost ones, which no renewal protects."""
+        session = self._session
+        if session.is_abandoned:
+            return
+        if session.loss is None and not session.has_running_work():
+            session.advance(ProtocolState.RELEASING)
+            with contextlib.suppress(LockLost):
+                self._send_release(self._release_call())
+            session.failure = None
+            session.is_released = True
+            logger.debug("closed %s", session.subject)
+            return
+        session.advance(ProtocolState.RELEASING_LOST)
+        until = now() + LOST_WORK_WAIT
+        for member in session.activities():
+            while member.may_be_working():
+                if session.handover_calls.is_canceled or now() >= until:
+                    return
+                session.handover_calls.sleep(_WORK_CHECK_INTERVAL)
+        if not session.is_abandoned:
+            self._send_lost_release()
+
+    def _release_call(self) -> Call:
+        return closing_call(self._session.id, self._session.cluster)
+
+
+class MemberProtocol(LockProtocol):
+    """A lock in a session never expires by itself, so nothing is given up for as long as the session lives."""
+
+    def __init__(self, member: MemberRequest) -> None:
+        super().__init__(member)
+        self._member = member
+        self._session = member.session
+
+    def acquire(self) -> None:
+        with self._recording_failure():
+            self._acquire()
+
+    def give_back(self) -> None:
+        """Releases the lock or withdraws the request, after the caller has left."""
+        request = self._request
+        if not request.is_taken:
+            request.advance(ProtocolState.WITHDRAWING)
+            self._withdraw()
+            return
+        if request.is_abandoned and request.loss is not None:
+            return
+        self._outlast_block()
+        if request.is_abandoned or not self._session.is_alive():
+            return
+        self._session.drop_grant(request.tokens().values())
+        with self._recording_failure():
+            self._release()
+        if request.failure is not None:
+            request.advance(ProtocolState.RETRYING_RELEASE)
+            self._withdraw()
+            if not self._may_exist:
+                request.failure = None
+                request.is_released = True
+
+    def _accept(self, response: Response, until: float) -> None:
+        # A renewal lists a taken grant only until the deadline that the grant had.
+        if now() >= deadline_in(response) - self._lease.margin:
+            raise LockLost(f"the grant of lock {self._name!r} arrived so late that it may have expired")
+        self._lease.hold_limit = response.sent_at + response.body.get("maxValidForMs", math.inf) / 1000
+        self._lease.extend(math.inf)
+        if now() >= self._lease.hold_limit - self._lease.margin:
+            raise LockLost(f"the grant of lock {self._name!r} arrived after its maximum hold time")
+        self._session.admit(self._member, tokens_in(response.body).values())
+        self._offer(response.body)
+
+    def _outlast_block(self) -> None:
+        """Waits for the work that has outlived the block, for as long as an expiry would have kept others away."""
+        request = self._request
+        if not request.leftover.work:
+            return
+        # From here on, only the block's own work moves the deadline, as it would without a session.
+        self._member.freeze_deadline()
+        self._renew_at = -math.inf
+        lock_delay = request.fields.get("lockDelayMs", 0) / 1000
+
+        def may_continue() -> bool:
+            return self._keep_for_own_work() or now() < self._lease.deadline + lock_delay
+
+        if not request.leftover.wait(self._name, may_continue):
+            logger.warning("lock %r waits no longer for %s, which may be unrelated", self._name, str(request.leftover))
+
+    def _try_to_renew(self) -> None:
+        self._request.extend(self._session.lease.deadline)
+
+    def _withdraw(self) -> None:
+        request = self._request
+        self._session.drop_grant(request.tokens().values())
+        failures = 0
+        while self._may_exist and self._session.is_alive():
+            try:
+                self._call_to_completion(self._withdrawal_call())
+                self._may_exist = False
+            except HoldfastError as error:
+                # The end of the session gives the lock back too.
+                if isinstance(error, LockLost) or self._session.is_closing:
+                    return
+                failures += 1
+                if failures == 1:
+                    logger.warning("lock %r was not given back, and the client keeps trying: %s", self._name, error)
+                request.handover_calls.sleep(backoff(failures, first=0.1, longest=8))
+
+    def _withdrawal_call(self) -> Call:
+        call = super()._withdrawal_call()
+        call.path += f"?session={self._session.id}"
+        call.cluster = self._session.cluster
+        return call
+
+    def _release_call(self) -> Call:
+        call = super()._release_call()
+        assert isinstance(call.body, dict)
+        call.body["session"] = self._session.id
+        return call
+
+    def _call(self, call: Call, until: float) -> Response:
+        call.cluster = self._session.cluster
+        try:
+            return super()._call(call, until)
+        except LockLost as loss:
+            # An acquire fails in this way only if the session, or its cluster, has ended.
+            self._session.lose(loss)
+            raise SessionEnded(loss.detail, loss.details) from None
+
+
+class MultiLockMemberProtocol(MemberProtocol, MultiLockProtocol):
+    pass

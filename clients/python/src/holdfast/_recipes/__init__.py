@@ -1,0 +1,1 @@
+"""What is built on leases and calls: elections, schedules, partitions, and reading the state of locks."""

@@ -1,0 +1,105 @@
+"""Leader election: when a candidate campaigns again, and how an observer follows the leader."""
+
+import contextlib
+import math
+import urllib.parse
+from collections.abc import Callable, Generator
+from dataclasses import dataclass
+from typing import Any
+
+from .._base.cancellation import Cancellation
+from .._base.clock import backoff, now
+from .._calls.transport import Json, Transport
+from .._errors import AccessDenied, ClientClosed, HoldfastError, LockLost, logger
+from .._leases.claim import Request
+from .inspection import read_call
+
+type ErrorHandler = Callable[[Exception], object]
+
+# A campaign that lasted this long was healthy, so the backoff starts over.
+_STABLE_AFTER = 60.0
+
+
+@dataclass(frozen=True)
+class Leader:
+    """The current leader of an election."""
+
+    token: int
+    owner: str | None
+    value: Any
+
+
+class Campaign:
+    """Decides how `lead` continues after a term, or the wait for one, has ended with an exception."""
+
+    def __init__(self, on_error: ErrorHandler | None, *, retry_denied: bool) -> None:
+        self._retry_denied = retry_denied
+        self._on_error = on_error
+        self._failures = 0
+        self._began = now()
+        # The backoff before the next request.
+        self.delay = 0.0
+        # What `on_error` returned for the latest exception. The asyncio interface awaits it.
+        self.handler_result: object = None
+
+    def continues_after(self, request: Request, error: Exception) -> bool:
+        """Returns False if the client was closed. Raises an error that campaigning again would not fix."""
+        self.handler_result = None
+        if request.is_inherited():
+            raise error
+        if isinstance(error, ClientClosed) and request.is_closing:
+            return False
+        was_lost = isinstance(error, LockLost) and error.details.get("lock") == request.name
+        is_denied = self._retry_denied and isinstance(error, AccessDenied) and not request.is_taken
+        if is_denied and self._on_error is not None:
+            self.handler_result = self._on_error(error)
+        elif not request.is_taken:
+            if not (is_denied or (isinstance(error, HoldfastError) and error.code in ("lock_lost", "quota_exceeded"))):
+                raise error
+            logger.warning("the campaign for %r failed, and is retried: %s", request.name, error)
+        elif not was_lost and self._on_error is not None:
+            self.handler_result = self._on_error(error)
+        elif not was_lost:
+            logger.error("the leader of %r failed, and has stepped down", request.name, exc_info=error)
+        self._failures = 0 if was_lost else 1 if now() - self._began > _STABLE_AFTER else self._failures + 1
+        self._began = now()
+        self.delay = backoff(self._failures, first=1, longest=8 if is_denied else 32) if self._failures else 0
+        return True
+
+
+def leader_in(lock: Json) -> Leader | None:
+    for holder in lock["holders"]:
+        # A lock in cooldown has no leader.
+        if holder["mode"] != "resting":
+            return Leader(holder["token"], holder["owner"], (holder["metadata"] or {}).get("value"))
+    return None
+
+
+def leaders(transport: Transport, name: str, cancellation: Cancellation) -> Generator[Leader | None]:
+    """Yields the current leader and each change, until it is canceled.
+
+    Events only say when to read the lock again. A slow consumer or a broken stream therefore skips to the current
+    leader, and there is no state to resume.
+    """
+    call = read_call(name)
+    events = "/v1/events?" + urllib.parse.urlencode({"lock": name, "state": "false"}, quote_via=urllib.parse.quote)
+
+    def changes() -> Generator[None]:
+        failures = 0
+        while True:
+            # This read also finds a node that responds, and raises if the key is denied.
+            yield
+            for event in transport.event_types(events, cancellation):
+                failures = 0
+                if event not in ("progress", "queued", "left", "reset", "dropped") or transport.router.claim_refresh():
+                    yield
+            failures += 1
+            cancellation.sleep(backoff(failures, first=0.1, longest=5))
+
+    previous: object = object()
+    with contextlib.suppress(ClientClosed), contextlib.closing(changes()) as triggers:
+        for _ in triggers:
+            leader = leader_in(transport.call(call, until=math.inf, cancellation=cancellation).body)
+            if leader != previous:
+                previous = leader
+                yield leader

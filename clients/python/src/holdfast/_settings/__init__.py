@@ -1,0 +1,1 @@
+"""What the application configures: endpoints, credentials, and the options of calls."""
