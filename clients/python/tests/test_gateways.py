@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 import pytest
 
 import holdfast
-from holdfast._calls.transport import _pause
+from holdfast._calls.call import _pause
 from support.waiting import TIMEOUT, in_thread, until
 
 

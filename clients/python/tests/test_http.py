@@ -9,7 +9,7 @@ import pytest
 
 import holdfast
 from holdfast._connections.http import Connection, HttpResponse, parse_simple_response
-from holdfast._settings.credentials import Endpoint
+from holdfast._settings.endpoints import Endpoint
 from support.waiting import TIMEOUT, in_thread
 
 USUAL_STATUS_LINES = [b"HTTP/1.1 200 OK", b"HTTP/1.1 202 Accepted", b"HTTP/1.1 409 Conflict", b"HTTP/1.1 503 "]

@@ -24,7 +24,7 @@ def hang_reads(monkeypatch, gate):
 
     def begin():
         monkeypatch.setattr("holdfast._settings.credential_reader.CLOCK_CHECK_INTERVAL", 0.05)
-        monkeypatch.setattr("holdfast._calls.transport._REREAD_WAIT", 0.05)
+        monkeypatch.setattr("holdfast._calls.call._REREAD_WAIT", 0.05)
         monkeypatch.setattr(Path, "read_bytes", hang)
         return paths
 

@@ -11,7 +11,7 @@ import pytest
 
 import holdfast
 from holdfast import HoldfastError
-from holdfast._settings.credentials import parse_endpoints
+from holdfast._settings.endpoints import parse_endpoints
 
 pytestmark = pytest.mark.usefixtures("clock")
 

@@ -41,6 +41,7 @@ const ofExample = (
 
 const protocol = '_leases/protocol.py'
 const transport = '_calls/transport.py'
+const call = '_calls/call.py'
 const pool = '_connections/pool.py'
 const routing = '_calls/routing.py'
 const clock = '_base/clock.py'
@@ -58,7 +59,7 @@ const isRejection = 'elif status is not None and 400 <= status < 500:'
 
 export const clientMutants: readonly ClientMutant[] = [
   mutant('counts a deadline from the arrival of the response', 'late response before an outage', [
-    transport,
+    call,
     'body, attempt.sent_at,',
     'body, now(),',
   ]),
@@ -67,7 +68,7 @@ export const clientMutants: readonly ClientMutant[] = [
     'grant after a long wait',
     [protocol, '_POLL = 3.0', '_POLL = 50.0'],
     [protocol, '_FIRST_POLL = 0.25', '_FIRST_POLL = 50.0'],
-    [transport, 'body, attempt.sent_at,', 'body, now(),'],
+    [call, 'body, attempt.sent_at,', 'body, now(),'],
   ),
   mutant('uses the wall clock', 'wall clock jumps', [clock, clockBody, `    return time.time()\n${clockBody}`]),
   mutant('counts ticks instead of reading a clock', 'paused client', [
@@ -93,7 +94,7 @@ export const clientMutants: readonly ClientMutant[] = [
   ]),
   mutant('repeats work whose release failed', 'outage during release', [protocol, 'or not has_run_out', 'or True']),
   mutant('has no response timeout', 'one of two nodes is silent', [
-    transport,
+    call,
     'due = now() + poll + patience',
     'due = now() + 3600',
   ]),
@@ -103,7 +104,7 @@ export const clientMutants: readonly ClientMutant[] = [
     [routing, 'if self.current is failed:', 'if False:'],
     [transport, 'if failures or current.has_reserve:', 'if True:'],
   ),
-  mutant('discards an overdue response', 'slow cluster', [transport, 'self.close(keep=1)', 'self.close()']),
+  mutant('discards an overdue response', 'slow cluster', [call, 'self.close(keep=1)', 'self.close()']),
   mutant(
     'opens a storm of connections',
     'slow cluster',
@@ -113,8 +114,8 @@ export const clientMutants: readonly ClientMutant[] = [
   mutant(
     'retries on pooled connections',
     'hung node behind a balancer, while holding',
-    [transport, 'now() - patience if is_hedge else -math.inf', '-math.inf'],
-    [transport, 'attempt.pool.set_aside(attempt.connection, reserved=reserved)', 'SetAside()'],
+    [call, 'now() - patience if is_hedge else -math.inf', '-math.inf'],
+    [call, 'attempt.pool.set_aside(attempt.connection, reserved=reserved)', 'SetAside()'],
   ),
   mutant(
     'trusts a silent long poll',
@@ -123,7 +124,7 @@ export const clientMutants: readonly ClientMutant[] = [
     [protocol, '_FIRST_POLL = 0.25', '_FIRST_POLL = 50.0'],
   ),
   mutant('lets waiters take the connection for renewals', 'new connections fail while old ones work', [
-    transport,
+    call,
     'take_idle(reserved=self._is_urgent,',
     'take_idle(reserved=True,',
   ]),
@@ -135,7 +136,7 @@ export const clientMutants: readonly ClientMutant[] = [
     [pool, 'if not self._urgent_queue.offer(connection):', 'if True:'],
     [pool, 'return self._idle.take(', 'return None if reserved else self._idle.take('],
   ),
-  mutant('ignores Retry-After', 'own waiters behind a rate limit', [transport, 'in (429, 503)', 'in ()']),
+  mutant('ignores Retry-After', 'own waiters behind a rate limit', [call, 'in (429, 503)', 'in ()']),
   mutant('ends a campaign after a denial', 'key that arrives late', [
     '_recipes/election.py',
     'self._retry_denied = retry_denied',

@@ -54,7 +54,7 @@ t.test('a test that also fails without the mutant does not catch it', async (t) 
 t.test('a mutant reaches the bundles and the other clients, and only in the copy', async (t) => {
   const cli = mutantOf('bc8f652b')
   const python = mutantOf('2ba5e367')
-  const paths = ['build/bundled/cli/start.js', 'clients/python/src/holdfast/_calls/transport.py']
+  const paths = ['build/bundled/cli/start.js', 'clients/python/src/holdfast/_calls/call.py']
   const read = (directory: string) => paths.map((path) => readFileSync(join(directory, path), 'utf8'))
   const originals = read(root)
   const edits = cli.edits.map((edit) => ({ ...edit, put: "console.log('mutated')" }))

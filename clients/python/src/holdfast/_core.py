@@ -11,10 +11,12 @@ from typing import Any, Literal
 
 from ._base.cancellation import Cancellation
 from ._base.clock import Duration, now, seconds
+from ._base.json_object import Json
 from ._base.thread_cache import ThreadCache
 from ._blocks import decorated_locks
+from ._calls.request import Call
 from ._calls.routing import Router
-from ._calls.transport import Call, Json, Transport
+from ._calls.transport import Transport
 from ._closing import Closing, SessionClosing, Wait, enter_block, wait_until_closed
 from ._errors import HoldfastError, LockLost, logger
 from ._leases.claim import QueueHandler, Request
@@ -26,7 +28,8 @@ from ._recipes.inspection import Reader
 from ._recipes.partitions import PartitionWorker
 from ._recipes.schedule import Scheduler
 from ._settings.credential_reader import CredentialReader
-from ._settings.credentials import Credentials, parse_endpoints
+from ._settings.credentials import Credentials
+from ._settings.endpoints import parse_endpoints
 from ._settings.files import FilePath
 from ._settings.options import (
     HoldOptions,

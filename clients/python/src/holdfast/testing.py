@@ -11,11 +11,12 @@ import pytest
 
 from ._base.clock import now
 from ._blocking import Client
-from ._calls.transport import Call, lock_path
+from ._calls.request import Call
 from ._core import BaseClient
 from ._errors import LockLost
 from ._leases.claim import Request, open_requests
 from ._leases.session import MemberRequest, SessionRequest
+from ._settings.names import lock_path
 
 __all__ = ["holdfast_client", "holdfast_url", "lose_lock"]
 

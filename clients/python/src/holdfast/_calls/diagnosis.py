@@ -7,7 +7,7 @@ import re
 import ssl
 
 from .._connections.http import HttpResponse
-from .._settings.credentials import Endpoint
+from .._settings.endpoints import Endpoint
 
 _CERTIFICATE_ADVICE = (
     "a gateway may require a valid client certificate; check client_cert_file or HOLDFAST_CLIENT_CERT_FILE, "

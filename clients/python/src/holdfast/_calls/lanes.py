@@ -7,10 +7,13 @@ handshakes would then compete for the GIL.
 import contextlib
 import threading
 from collections.abc import Iterator
+from typing import Literal
 
 from .._base.cancellation import Cancellation
 from .._base.clock import check_interval, now
 from .._errors import Unavailable
+
+type LaneName = Literal["renew", "release"]
 
 _CALLS_MAX = 32
 # The calls ahead may be slow or hang, so more calls may go once they have used half of their time.

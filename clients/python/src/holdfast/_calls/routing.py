@@ -13,7 +13,7 @@ from .._base.clock import now
 from .._base.thread_cache import ThreadCache
 from .._connections.pool import Pool
 from .._settings.credential_reader import CredentialReader
-from .._settings.credentials import Endpoint, parse_endpoints
+from .._settings.endpoints import Endpoint, parse_endpoints
 
 _MEMBERS_MAX = 16
 _REFRESH_INTERVAL = 20.0

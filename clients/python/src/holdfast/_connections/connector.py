@@ -20,7 +20,7 @@ from typing import Any
 from .._base.clock import now
 from .._errors import logger
 from .._settings.credential_reader import CredentialReader
-from .._settings.credentials import Endpoint
+from .._settings.endpoints import Endpoint
 from .dialer import Handshake
 from .http import Connection
 from .readiness import wait_until_readable, wait_until_writable

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 from .._base.clock import now
-from .._settings.credentials import Endpoint
+from .._settings.endpoints import Endpoint
 from .readiness import WOULD_BLOCK, wait_until_readable
 
 CONTENT_BYTES_MAX = 16 << 20

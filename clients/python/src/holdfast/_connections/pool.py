@@ -26,7 +26,7 @@ from .._base.clock import CLOCK_CHECK_INTERVAL, now
 from .._base.thread_cache import ThreadCache, are_threads_greenlets
 from .._errors import ClientClosed
 from .._settings.credential_reader import CredentialReader
-from .._settings.credentials import Endpoint
+from .._settings.endpoints import Endpoint
 from .connector import Dial, Dialer
 from .dialer import ConnectionQueue, Handshake, WaitingCall
 from .http import NETWORK_ERRORS, Connection, HttpResponse

@@ -12,9 +12,10 @@ from collections.abc import Callable, Iterable
 
 from .._base.cancellation import Forked, ProcessCancellation
 from .._base.clock import check_interval, now, waiting_check_interval
+from .._base.json_object import Json
 from .._base.thread_cache import ThreadCache
 from .._base.waitable import Waitable
-from .._calls.transport import Json, Transport
+from .._calls.transport import Transport
 from .failure import GRACE_PERIOD
 
 _running: set[Activity] = set()

@@ -20,9 +20,11 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from .._base.clock import CLOCK_CHECK_INTERVAL, now
+from .._base.json_object import Json
 from .._base.thread_cache import ThreadCache
-from .._calls.transport import Json, Transport, lock_path
+from .._calls.transport import Transport
 from .._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger
+from .._settings.names import lock_path
 from .activity import Activity, open_activities, waiting_interval
 from .garbage import collector
 from .lease import Lease

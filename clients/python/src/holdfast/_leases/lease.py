@@ -3,7 +3,8 @@
 import math
 
 from .._base.clock import now
-from .._calls.transport import Json, Response
+from .._base.json_object import Json
+from .._calls.request import Response
 from .._errors import LockLost
 
 

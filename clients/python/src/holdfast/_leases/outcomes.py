@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import re
 
-from .._calls.transport import Json
+from .._base.json_object import Json
 from .._errors import ClientClosed
 
 DONE: Json = {"outcome": "done"}

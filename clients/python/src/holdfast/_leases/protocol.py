@@ -12,8 +12,11 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from .._base.clock import now
-from .._calls.transport import Call, Json, LaneName, Response, lock_path
+from .._base.json_object import Json
+from .._calls.lanes import LaneName
+from .._calls.request import Call, Response
 from .._errors import HoldfastError, LockBusy, LockLost, logger
+from .._settings.names import lock_path
 from .activity import background_interval
 from .lease import deadline_in
 from .renewal import LOST_WORK_WAIT, LeaseProtocol

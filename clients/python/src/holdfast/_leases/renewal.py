@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from .._base.clock import backoff, now
-from .._calls.transport import Call, Json, Response
+from .._base.json_object import Json
+from .._calls.request import Call, Response
 from .._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger
 from .activity import background_interval
 from .lease import deadline_in

@@ -10,8 +10,9 @@ import contextlib
 from collections.abc import Iterable
 
 from .._base.clock import now
+from .._base.json_object import Json
 from .._base.thread_cache import ThreadCache
-from .._calls.transport import Json, Transport
+from .._calls.transport import Transport
 from .._errors import LockLost, SessionEnded, logger
 from .activity import Activity
 from .claim import Request, held_locks

@@ -6,7 +6,8 @@ import secrets
 from typing import TYPE_CHECKING
 
 from .._base.clock import backoff, now
-from .._calls.transport import Call, Json, Response
+from .._base.json_object import Json
+from .._calls.request import Call, Response
 from .._errors import HoldfastError, LockLost, ResponseTooLarge, SessionEnded, logger
 from .lease import deadline_in
 from .protocol import LockProtocol, MultiLockProtocol, tokens_in

@@ -9,7 +9,8 @@ from typing import Any
 
 from .._base.cancellation import Cancellation
 from .._base.clock import backoff, now
-from .._calls.transport import Json, Transport
+from .._base.json_object import Json
+from .._calls.transport import Transport
 from .._errors import AccessDenied, ClientClosed, HoldfastError, LockLost, logger
 from .._leases.claim import Request
 from .inspection import read_call

@@ -5,7 +5,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from .._calls.transport import Call, Json, lock_path
+from .._base.json_object import Json
+from .._calls.request import Call
+from .._settings.names import lock_path
 
 type Reader = Callable[[Call], Json]
 

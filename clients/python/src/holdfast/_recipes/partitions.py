@@ -10,7 +10,9 @@ import threading
 from dataclasses import dataclass, field
 
 from .._base.clock import CLOCK_CHECK_INTERVAL, backoff, check_interval, now
-from .._calls.transport import Call, Json, Response, Transport
+from .._base.json_object import Json
+from .._calls.request import Call, Response
+from .._calls.transport import Transport
 from .._errors import ClientClosed, HoldfastError, LockLost, NameMismatch, Unavailable, logger, rejection
 from .._leases.activity import open_activities
 from .._leases.lease import deadline_in, effective_ttl, safety_margin

@@ -7,7 +7,9 @@ from datetime import datetime
 
 from .._base.cancellation import Cancellation
 from .._base.clock import CLOCK_CHECK_INTERVAL, backoff, now
-from .._calls.transport import Call, Json, Response, Transport
+from .._base.json_object import Json
+from .._calls.request import Call, Response
+from .._calls.transport import Transport
 from .._errors import HoldfastError, LockBusy, RunMissed, Unavailable, logger
 from .._leases.failure import GRACE_PERIOD
 from .._leases.states import CallerState, WorkerState

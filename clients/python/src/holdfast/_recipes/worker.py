@@ -13,12 +13,15 @@ from collections.abc import Callable, Iterable, Iterator
 from contextvars import ContextVar
 
 from .._base.clock import now
-from .._calls.transport import Json, Response, Transport, lock_path
+from .._base.json_object import Json
+from .._calls.request import Response
+from .._calls.transport import Transport
 from .._errors import ClientClosed, HoldfastError, LockLost, NameMismatch, logger, printable
 from .._leases.activity import Activity
 from .._leases.claim import Request
 from .._leases.outcomes import is_clean_exit, is_interruption
 from .._leases.states import WorkerState, transition
+from .._settings.names import lock_path
 from .election import ErrorHandler
 
 # The least time between two calls, however often the work starts and ends.

@@ -1,91 +1,24 @@
-"""The addresses and credentials of a client, from its options or else from the HOLDFAST_* variables.
+"""The credentials of a client, from its options or else from the HOLDFAST_* variables.
 
 No error message contains a key or the value of a header.
 """
 
 import functools
-import ipaddress
-import os
 import re
 import ssl
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
 
 from .._errors import logger
+from .endpoints import Endpoint
+from .environment import chosen_ca_file, read_variable
 from .files import FilePath, Reloading, Source
 from .tls import TlsFiles
 
-_ENDPOINT = re.compile(
-    r"""
-    (?: (?P<scheme> https? ) :// )?
-    (?P<host> [\w-]+ (?: \.[\w-]+ )* \.?  # a name or an IPv4 address
-            | \[ [\da-f:.]+ \] )          # an IPv6 address
-    (?: : (?P<port> \d{1,5} ) )?
-    (?P<prefix> (?: / (?! \.\.? (?: / | $ ) ) [\w.~%:+-]+ )* )  # no segment is . or ..
-    /?
-    """,
-    re.ASCII | re.IGNORECASE | re.VERBOSE,
-)
-_DEFAULT_PORTS = {"http": 80, "https": 443}
 _KEY = re.compile(r"\A(?:hf_\w+|[\w-]+\.[\w-]+\.[\w-]+)\Z", re.ASCII)
 _CUT_OFF_KEY = re.compile(r"hf_[0-9a-f]{1,12}(?:_[0-9a-f]{0,63})?")
 _KEY_DESCRIPTION = "one access key (hf_...) or one JWT"
 _HEADER_NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 _OWN_HEADER = re.compile(r"host|content-(length|type)|connection|upgrade|(transfer|accept)-encoding|holdfast-.*", re.I)
-
-
-@dataclass(frozen=True)
-class Endpoint:
-    scheme: str
-    host: str
-    port: int
-    # A gateway's path prefix, such as "/locks".
-    prefix: str = ""
-    # Whether the application has written the scheme.
-    has_scheme: bool = field(default=True, compare=False)
-
-    @property
-    def authority(self) -> str:
-        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
-
-    def is_loopback(self) -> bool:
-        try:
-            return ipaddress.ip_address(self.host).is_loopback
-        except ValueError:
-            return self.host == "localhost" or self.host.endswith(".localhost")
-
-    def __str__(self) -> str:
-        return f"{self.scheme}://{self.authority}{self.prefix}"
-
-
-def parse_endpoints(endpoints: str | Iterable[str] | None, *, ca_file: FilePath | None = None) -> list[Endpoint]:
-    """Parses URLs that are separated by commas, semicolons or whitespace, as the CLI does."""
-    if endpoints is None:
-        endpoints = _variable("HOLDFAST_ENDPOINTS") or ""
-    text = endpoints if isinstance(endpoints, str) else ",".join(endpoints)
-    if "@" in text:
-        raise ValueError("an endpoint cannot have a user name or password; pass a key, or set HOLDFAST_KEY")
-    entries = re.findall(r"[^\s,;]+", text)
-    if not entries:
-        raise ValueError("no endpoints: pass URLs such as ['http://10.0.0.1:7100'], or set HOLDFAST_ENDPOINTS")
-    # An entry without a scheme uses TLS if another entry or a CA file shows that the cluster does.
-    default_scheme = "https" if "https://" in text.lower() or _ca_file(ca_file) else "http"
-    return list(dict.fromkeys(_parse_endpoint(entry, default_scheme) for entry in entries))
-
-
-def _parse_endpoint(entry: str, default_scheme: str) -> Endpoint:
-    match = _ENDPOINT.fullmatch(entry)
-    # An address with neither a scheme nor a port is more likely a fragment of a mistyped list than a node on port 80.
-    if match and (match["scheme"] or match["port"]):
-        scheme = (match["scheme"] or default_scheme).lower()
-        port = int(match["port"] or _DEFAULT_PORTS[scheme])
-        if match["prefix"].endswith("/v1"):
-            raise ValueError(f"invalid endpoint {entry[:80]!r}: remove /v1, which the client adds itself")
-        if 0 < port < 65_536:
-            return Endpoint(
-                scheme, match["host"].strip("[]").lower(), port, match["prefix"], has_scheme=bool(match["scheme"])
-            )
-    raise ValueError(f"invalid endpoint {entry[:80]!r}: write a URL like http://10.0.0.1:7100 or https://host/locks")
 
 
 class Credentials:
@@ -108,7 +41,7 @@ class Credentials:
         if self.initial_headers:
             _reject_implicit_clear_text(endpoints, secret="the access key" if self._key else "the extra headers")
         self.has_header_files = isinstance(self._key, Reloading) or isinstance(self._headers, Reloading)
-        ca_file = _ca_file(ca_file)
+        ca_file = chosen_ca_file(ca_file)
         authorities = Source.open("ca_file (HOLDFAST_CA_FILE)", ca_file) if ca_file else None
         client_certificate = _open_client_certificate(endpoints, client_cert_file, client_key_file)
         self._tls = TlsFiles(authorities=authorities, client_certificate=client_certificate)
@@ -123,10 +56,6 @@ class Credentials:
         return self._tls.context()
 
 
-def _ca_file(given: FilePath | None) -> FilePath | None:
-    return given or _variable("HOLDFAST_CA_FILE")
-
-
 def _reject_implicit_clear_text(endpoints: list[Endpoint], *, secret: str) -> None:
     for endpoint in endpoints:
         if endpoint.scheme == "http" and not endpoint.has_scheme and not endpoint.is_loopback():
@@ -139,8 +68,8 @@ def _reject_implicit_clear_text(endpoints: list[Endpoint], *, secret: str) -> No
 
 def _follow_key(key: str | None, path: FilePath | None) -> Reloading[str] | str | None:
     if key is None and path is None:
-        key = _variable("HOLDFAST_KEY")
-        path = _variable("HOLDFAST_KEY_FILE")
+        key = read_variable("HOLDFAST_KEY")
+        path = read_variable("HOLDFAST_KEY_FILE")
     if key and path:
         raise ValueError("give either key (HOLDFAST_KEY) or key_file (HOLDFAST_KEY_FILE), not both")
     if path:
@@ -162,9 +91,9 @@ def _parse_key(sources: list[Source]) -> str:
 
 def _certificate_variables() -> tuple[str | None, str | None]:
     """These variables need an opt-in, because they may be meant for another program."""
-    certificate = _variable("HOLDFAST_CLIENT_CERT_FILE")
-    key = _variable("HOLDFAST_CLIENT_KEY_FILE")
-    opt_in = (_variable("HOLDFAST_PRESENT_CLIENT_CERT") or "").lower()
+    certificate = read_variable("HOLDFAST_CLIENT_CERT_FILE")
+    key = read_variable("HOLDFAST_CLIENT_KEY_FILE")
+    opt_in = (read_variable("HOLDFAST_PRESENT_CLIENT_CERT") or "").lower()
     if opt_in in ("true", "yes", "1"):
         return certificate, key
     if (certificate or key) and opt_in not in ("false", "no", "0"):
@@ -208,8 +137,8 @@ def _follow_headers(given: Mapping[str, str] | None, *, has_key: bool) -> Reload
         if not isinstance(given, Mapping) or not all(isinstance(each, str) for pair in given.items() for each in pair):
             raise TypeError("headers must be a mapping from names to strings")
         return _check_headers(given.items(), "headers", has_key=has_key)
-    text = _variable("HOLDFAST_HEADERS")
-    path = _variable("HOLDFAST_HEADERS_FILE")
+    text = read_variable("HOLDFAST_HEADERS")
+    path = read_variable("HOLDFAST_HEADERS_FILE")
     if path is None:
         return _parse_headers(text or "", "HOLDFAST_HEADERS", has_key=has_key)
     if text is not None:
@@ -253,8 +182,3 @@ def _check_headers(pairs: Iterable[tuple[str, str]], option: str, *, has_key: bo
             raise ValueError(f"{option}: {name} is given twice")
         headers[name.title()] = value.strip()
     return headers
-
-
-def _variable(name: str) -> str | None:
-    # Docker Compose passes an unset variable as an empty string.
-    return os.environ.get(name, "").strip() or None

@@ -8,7 +8,8 @@ from datetime import date, datetime
 from typing import TYPE_CHECKING, Any, TypedDict, cast
 
 from .._base.clock import Duration, seconds
-from .._calls.transport import Json, lock_path
+from .._base.json_object import Json
+from .names import lock_path
 
 if TYPE_CHECKING:
     from zoneinfo import ZoneInfo
