@@ -69,7 +69,7 @@ class Holder:
         return self.lock.token in [holder["token"] for holder in self._operator.holders(self.lock.name)]
 
     async def outlast_ttl(self):
-        lease = self.lock._request.lease
+        lease = self.lock._claim.lease
         for _ in range(3):
             self._clock.advance(TTL * 0.4)
             await until_async(lambda: self.has_left or lease.deadline > holdfast.now() + TTL * 0.9)
@@ -219,7 +219,7 @@ def test_the_end_of_the_event_loop_leaves_the_step_to_the_tracking(holder, name)
         await holder.start(holder.client.partitions(name, 1, holder.work))
 
     loop = in_thread(holder.run_loop, main)
-    request = until(lambda: holder.lock)._request
+    request = until(lambda: holder.lock)._claim
     until(request.must_stop)
     deadline = request.lease.deadline
     until(lambda: request.lease.deadline > deadline)

@@ -12,7 +12,7 @@ import pytest
 import holdfast
 from support.holders import hold_in_thread, outlast_ttl
 from support.processes import PROGRAMS, run_python
-from support.waiting import TIMEOUT, in_thread, until, until_async, wait_for_background_requests
+from support.waiting import TIMEOUT, in_thread, until, until_async, wait_for_background_claims
 
 pytestmark = pytest.mark.usefixtures("no_slowness_warnings")
 
@@ -74,7 +74,7 @@ def test_closing_signals_a_manual_lock_and_waits_for_its_release(client, operato
     with pytest.raises(holdfast.ClientClosed):
         lock.check()
     clock.advance(250)
-    until(lambda: lock._request.lease.deadline > holdfast.now() + 550)
+    until(lambda: lock._claim.lease.deadline > holdfast.now() + 550)
     assert not closing.done()
     lock.release()
     closing.result(TIMEOUT)
@@ -87,7 +87,7 @@ def test_forgotten_manual_locks_are_left_to_expire_after_the_timeout_of_the_clie
     locks = [client.acquire(f"{name}/a"), client.acquire_all([f"{name}/b", f"{name}/c"])]
     closing = in_thread(client.close)
     until(lambda: clock.advance(0.5) or closing.done())
-    wait_for_background_requests(name)
+    wait_for_background_claims(name)
     [message] = caplog.messages
     assert message.startswith(f"close() leaves lock '{name}/a', lock '{name}/b' to expire, because their holders")
     with pytest.raises(holdfast.LockLost, match="closed before its holder released it"):
@@ -117,7 +117,7 @@ def test_a_timeout_leaves_the_lock_of_running_work_to_expire_and_ends_an_earlier
         in_thread(client.close, timeout=0).result(TIMEOUT)
         unlimited.result(TIMEOUT)
     assert loss.value.ended_by is None
-    wait_for_background_requests(name)
+    wait_for_background_claims(name)
     assert len(operator.holders(name)) == 1
     assert f"lock {name!r} is left to expire, because its work was still running" in caplog.text
 
@@ -146,7 +146,7 @@ def test_the_timeout_of_a_close_inside_work_applies_only_to_other_work(client, o
     other, _ = hold_in_thread(client, f"{name}/other", gate.wait)
     with client.lock(name) as lock:
         client.close(timeout=0)
-        until(lambda: other._request.is_abandoned)
+        until(lambda: other._claim.is_abandoned)
         outlast_ttl(clock, lock)
     assert operator.is_free(name)
 
@@ -167,10 +167,10 @@ def test_ctrl_c_ends_the_wait_but_not_the_renewals(client, operator, clock, name
     lock, worker = hold_in_thread(client, name, gate.wait)
 
     def press_ctrl_c(*_):
-        del lock._request.wait_for
+        del lock._claim.wait_for
         raise KeyboardInterrupt
 
-    lock._request.wait_for = press_ctrl_c
+    lock._claim.wait_for = press_ctrl_c
     with pytest.raises(KeyboardInterrupt):
         client.close()
     outlast_ttl(clock, lock)
@@ -225,7 +225,7 @@ def test_a_revoked_lock_is_also_left_to_expire(url, operator, clock, name, caplo
         clock.start()
         in_thread(client.close).result()
         clock.stop()
-    wait_for_background_requests(name)
+    wait_for_background_claims(name)
     assert len(operator.holders(name)) == 1
 
 
@@ -272,7 +272,7 @@ def test_closing_waits_for_a_failed_release_beyond_the_deadline_only_for_a_run(u
             outage.setattr(socket.socket, "send", fail_slowly)
             with pytest.raises(holdfast.Unavailable):
                 lock.release()
-            assert lock._request.is_cleaned_up() is not waits
+            assert lock._claim.is_cleaned_up() is not waits
 
     with holdfast.Client(url, ttl=ttl) as client:
         if is_run:

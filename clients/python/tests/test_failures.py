@@ -13,7 +13,7 @@ import holdfast
 from holdfast._leases.failure import is_failure, uncaught_exception
 from support.holders import hold_in_task, hold_in_thread, outlast_ttl
 from support.processes import PROGRAMS, run_python
-from support.waiting import TIMEOUT, in_thread, until, until_async, wait_for_background_requests
+from support.waiting import TIMEOUT, in_thread, until, until_async, wait_for_background_claims
 
 pytestmark = pytest.mark.usefixtures("clock", "no_slowness_warnings")
 
@@ -34,7 +34,7 @@ def leave(error, *managers):
 
 
 def pass_grace_period(clock, lock):
-    until(lambda: lock._request.grace_until < math.inf)
+    until(lambda: lock._claim.grace_until < math.inf)
     clock.advance(15)
 
 
@@ -104,7 +104,7 @@ def test_a_failure_passes_blocked_work_after_15_seconds(client, operator, clock,
     locker = manager.__enter__()
     lock, _ = hold_in_thread(locker, name, gate.wait)
     leaving = leave(error, manager)
-    until(lambda: lock._request.grace_until < math.inf)
+    until(lambda: lock._claim.grace_until < math.inf)
     assert lock.lost.is_set()
     assert caplog.messages == [f"closing after a failure: {error!r}"]
     assert ("Traceback" in caplog.text) == isinstance(error, Exception)
@@ -151,7 +151,7 @@ def test_a_failure_is_shown_while_a_manual_lock_delays_it(client, operator, cloc
     clock.advance(1)
     until(lambda: "closing after a failure" in caplog.text)
     until(lambda: clock.advance(1) or leaving.done())
-    assert not lock._request.lease.expiry()
+    assert not lock._claim.lease.expiry()
     assert not operator.is_free(name)
 
 
@@ -163,7 +163,7 @@ def test_a_failure_does_not_shorten_the_renewals_of_a_manual_lock(client, operat
     assert isinstance(leaving.exception(TIMEOUT), KeyError)
     assert f"the failure is raised with lock {name!r} still held" in caplog.text
     clock.advance(250)
-    until(lambda: lock._request.lease.deadline > holdfast.now() + 550)
+    until(lambda: lock._claim.lease.deadline > holdfast.now() + 550)
     lock.release()
     assert client.wait_closed(TIMEOUT)
     assert operator.is_free(name)
@@ -261,7 +261,7 @@ def test_the_end_of_asyncio_run_releases_nothing_under_a_step_that_it_cancels(ur
     with pytest.raises(KeyError) as failure:
         asyncio.run(main())
     assert asyncio.run(client.wait_closed(TIMEOUT))
-    wait_for_background_requests(name)
+    wait_for_background_claims(name)
     assert len(operator.holders(failure.value.args[0])) == 1
 
 
@@ -286,7 +286,7 @@ async def test_the_thread_of_such_a_step_keeps_its_renewals(
     await asyncio.wait([task])
     for _ in range(3):
         clock.advance(250)
-        await until_async(lambda: lock._request.lease.deadline > holdfast.now() + 550)
+        await until_async(lambda: lock._claim.lease.deadline > holdfast.now() + 550)
     assert not operator.is_free(name)
 
 

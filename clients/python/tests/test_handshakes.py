@@ -8,8 +8,8 @@ import pytest
 
 import holdfast
 from holdfast._base.cancellation import Cancellation
-from holdfast._connections.dialer import ConnectionQueue, WaitingCall
-from holdfast._leases.claim import open_requests
+from holdfast._connections.dialer import Dialer, WaitingCall
+from holdfast._leases.claim import open_claims
 from support.stubs import Request
 from support.waiting import TIMEOUT, in_thread, until
 
@@ -20,33 +20,33 @@ FREED = SimpleNamespace(has_completed_call=True)
 
 
 def queue_with(count):
-    queue = ConnectionQueue()
+    dialer = Dialer()
     for _ in range(count):
-        queue.add(WaitingCall(is_urgent=False, patience=2, until=math.inf))
-    return queue
+        dialer.add(WaitingCall(is_urgent=False, patience=2, until=math.inf))
+    return dialer
 
 
-def connect_all(queue, clock, duration_of, *, round_trip=0.001, freed_per_round=0):
+def connect_all(dialer, clock, duration_of, *, round_trip=0.001, freed_per_round=0):
     """Returns the number of handshakes in each round."""
     rounds = []
-    while handshakes := list(iter(queue.begin_handshake, None)):
+    while handshakes := list(iter(dialer.begin_handshake, None)):
         rounds.append(len(handshakes))
         clock.advance(duration_of(len(handshakes)))
         for _ in range(freed_per_round):
-            queue.offer(FREED)
+            dialer.offer(FREED)
         for handshake in handshakes:
             handshake.round_trip = round_trip
-            queue.end_handshake(handshake, has_succeeded=True)
-            queue.offer(NEW)
+            dialer.end_handshake(handshake, has_succeeded=True)
+            dialer.offer(NEW)
     return rounds
 
 
 def test_a_thousand_waiters_reconnect_over_a_slow_network_in_nine_rounds(clock):
-    queue = queue_with(1000)
-    assert connect_all(queue, clock, lambda _count: 0.2) == [4, 8, 16, 32, 64, 128, 256, 256, 236]
+    dialer = queue_with(1000)
+    assert connect_all(dialer, clock, lambda _count: 0.2) == [4, 8, 16, 32, 64, 128, 256, 256, 236]
     for call in queue_with(5).calls:
-        queue.add(call)
-    assert connect_all(queue, clock, lambda _count: 0.2) == [4, 1]
+        dialer.add(call)
+    assert connect_all(dialer, clock, lambda _count: 0.2) == [4, 1]
 
 
 def test_the_limit_stays_low_if_handshakes_delay_each_other(clock):
@@ -60,53 +60,53 @@ def test_while_calls_complete_only_a_slow_network_justifies_concurrent_handshake
 
 
 def test_an_idle_queue_forgets_its_round_trip(clock):
-    queue = queue_with(4)
-    connect_all(queue, clock, lambda _count: 0.01, round_trip=0.001)
+    dialer = queue_with(4)
+    connect_all(dialer, clock, lambda _count: 0.01, round_trip=0.001)
     for call in queue_with(100).calls:
-        queue.add(call)
-    assert connect_all(queue, clock, lambda _count: 0.2, round_trip=0.1, freed_per_round=2)[:3] == [4, 8, 16]
+        dialer.add(call)
+    assert connect_all(dialer, clock, lambda _count: 0.2, round_trip=0.1, freed_per_round=2)[:3] == [4, 8, 16]
 
 
 def test_the_calls_of_a_stalled_queue_wake_up_one_after_the_other(clock):
-    queue = queue_with(400)
-    queue.begin_handshake()
+    dialer = queue_with(400)
+    dialer.begin_handshake()
     clock.advance(0.9)
-    first, second, hurried, *_ = queue.calls
+    first, second, hurried, *_ = dialer.calls
     hurried.until = holdfast.now() + 3
-    assert [queue.next_check(call) for call in (first, second, hurried)] == pytest.approx([0.1, 10, 1.5])
-    queue.remove(first)
-    assert [call for call in queue.calls if call.woken.is_set()] == [second]
-    assert queue.next_check(second) == pytest.approx(0.1)
+    assert [dialer.next_check(call) for call in (first, second, hurried)] == pytest.approx([0.1, 10, 1.5])
+    dialer.remove(first)
+    assert [call for call in dialer.calls if call.woken.is_set()] == [second]
+    assert dialer.next_check(second) == pytest.approx(0.1)
 
 
 def test_only_its_deadline_ends_the_wait_of_a_call_in_a_moving_queue(clock):
-    queue = queue_with(2)
+    dialer = queue_with(2)
     call = WaitingCall(is_urgent=False, patience=2, until=holdfast.now() + 4)
-    queue.add(call)
+    dialer.add(call)
     waits = []
     for _ in range(3):
-        waits.append(queue.deadline_of(call) - call.arrived_at)
+        waits.append(dialer.deadline_of(call) - call.arrived_at)
         clock.advance(1.5)
-        queue.offer(NEW)
+        dialer.offer(NEW)
     assert waits == pytest.approx([2, 3.5, 4])
 
 
 def test_a_moving_queue_does_not_keep_a_renewal_from_the_next_endpoint(clock):
-    queue = queue_with(1)
+    dialer = queue_with(1)
     call = WaitingCall(is_urgent=True, patience=2, until=math.inf)
-    queue.add(call)
+    dialer.add(call)
     clock.advance(1.5)
-    queue.offer(NEW)
-    assert queue.deadline_of(call) == call.arrived_at + 2
+    dialer.offer(NEW)
+    assert dialer.deadline_of(call) == call.arrived_at + 2
 
 
 @pytest.mark.parametrize(("stalled_for", "left"), [(0.1, 8), (1, 0)])
 def test_a_failed_handshake_ends_only_one_call_of_a_moving_queue(clock, stalled_for, left):
-    queue = queue_with(10)
-    queue.offer(NEW)
+    dialer = queue_with(10)
+    dialer.offer(NEW)
     clock.advance(stalled_for)
-    queue.fail_calls(ConnectionResetError())
-    assert len(queue.calls) == left
+    dialer.fail_calls(ConnectionResetError())
+    assert len(dialer.calls) == left
 
 
 def pool_of(client):
@@ -115,7 +115,7 @@ def pool_of(client):
 
 def start_queued_calls(client, count):
     calls = [in_thread(client.leader, "a") for _ in range(count)]
-    until(lambda: len(pool_of(client)._ordinary_queue.calls) == count)
+    until(lambda: len(pool_of(client)._ordinary_dialer.calls) == count)
     return calls
 
 
@@ -132,7 +132,7 @@ def test_the_queue_learns_the_round_trip_from_the_tcp_handshake(serve, clock, on
     on_connect(lambda _port: clock.advance(0.125))
     with holdfast.Client(serve(Request.succeed).url) as client:
         client.leader("a")
-        assert pool_of(client)._ordinary_queue._round_trip == pytest.approx(0.125)
+        assert pool_of(client)._ordinary_dialer._round_trip == pytest.approx(0.125)
 
 
 @pytest.mark.parametrize(("status", "expected"), [(200, True), (202, False)])
@@ -170,25 +170,25 @@ def test_hung_handshakes_make_room_for_one_connection_that_serves_all_calls(serv
 
 @pytest.mark.parametrize("patient_calls", [0, 1, 4])
 def test_hung_handshakes_do_not_hold_back_the_retry_of_a_call_with_a_short_deadline(clock, patient_calls):
-    queue = queue_with(patient_calls)
+    dialer = queue_with(patient_calls)
     attempt = WaitingCall(is_urgent=False, patience=0.4, until=holdfast.now() + 0.8)
-    queue.add(attempt)
-    assert list(iter(queue.begin_handshake, None))
+    dialer.add(attempt)
+    assert list(iter(dialer.begin_handshake, None))
     clock.advance(0.41)
-    queue.remove(attempt)
-    queue.add(WaitingCall(is_urgent=False, patience=0.25, until=attempt.until))
-    assert queue.needs_attention()
-    queue.drop_overdue()
-    assert queue.begin_handshake()
+    dialer.remove(attempt)
+    dialer.add(WaitingCall(is_urgent=False, patience=0.25, until=attempt.until))
+    assert dialer.needs_attention()
+    dialer.drop_overdue()
+    assert dialer.begin_handshake()
 
 
 def test_a_call_with_a_short_deadline_causes_no_more_handshakes_in_a_moving_queue(clock):
-    queue = queue_with(10)
-    assert len(list(iter(queue.begin_handshake, None))) == 4
+    dialer = queue_with(10)
+    assert len(list(iter(dialer.begin_handshake, None))) == 4
     clock.advance(0.5)
-    queue.offer(FREED)
-    queue.add(WaitingCall(is_urgent=False, patience=0.25, until=holdfast.now() + 0.25))
-    assert not queue.needs_attention()
+    dialer.offer(FREED)
+    dialer.add(WaitingCall(is_urgent=False, patience=0.25, until=holdfast.now() + 0.25))
+    assert not dialer.needs_attention()
 
 
 @pytest.mark.parametrize("error", [holdfast.Unavailable, holdfast.ClientClosed])
@@ -303,10 +303,10 @@ def test_a_signal_handler_that_interrupts_the_wait_for_the_mutex_of_a_pool_can_w
 
 
 def test_only_callers_without_a_lease_or_signals_sleep_longer_in_a_busy_process(client, name, monkeypatch):
-    held = client.acquire(name)._request
+    held = client.acquire(name)._claim
     in_thread(client.acquire, name)
-    until(lambda: any(each.name == name and each is not held for each in open_requests()))
-    [waiting] = [each for each in open_requests() if each.name == name and each is not held]
+    until(lambda: any(each.name == name and each is not held for each in open_claims()))
+    [waiting] = [each for each in open_claims() if each.name == name and each is not held]
     assert in_thread(waiting.next_check).result(TIMEOUT) == 0.5
     with monkeypatch.context() as patch:
         patch.setattr("holdfast._leases.activity._running", set(range(200)))
@@ -333,7 +333,7 @@ def test_after_a_202_no_queued_call_takes_the_connection_from_the_next_poll(serv
         start_queued_calls(client, 3)
         held[0].respond(202, b'{"lock": "a", "holders": []}')
         until(lambda: pool_of(client)._idle or len(held) == 2)
-        assert len(pool_of(client)._ordinary_queue.calls) == 3
+        assert len(pool_of(client)._ordinary_dialer.calls) == 3
 
 
 def test_a_late_response_costs_neither_an_idle_connection_nor_that_of_the_hedge(serve, clock, monkeypatch):

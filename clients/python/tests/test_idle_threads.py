@@ -9,7 +9,7 @@ import pytest
 from holdfast._leases.states import ProtocolState
 from holdfast._leases.tracking.idle_threads import IdleTimer
 from holdfast._leases.tracking.leftover import Leftover
-from holdfast._recipes.partitions import PartitionRequest
+from holdfast._recipes.partitions import PartitionClaim
 from support.waiting import until
 
 
@@ -89,7 +89,7 @@ def test_a_thread_is_not_idle_beside_busy_work(clock, writer):
 
 
 def test_a_partition_keeps_an_idle_thread_until_its_handover_is_due(clock, writer):
-    request = PartitionRequest(None, "shard", {"ttlMs": 30_000}, wait=0, timeout=1)
+    request = PartitionClaim(None, "shard", {"ttlMs": 30_000}, wait=0, timeout=1)
     request.has_returned = request.is_moving = True
     request.own_work = Leftover(frozenset([writer]))
     request.protocol_state = ProtocolState.HOLDING

@@ -355,7 +355,7 @@ class Observer:
         return await self.waits_for_own_work(lock)
 
     async def is_renewed(self, lock):
-        if not lock._request.needs_lease():
+        if not lock._claim.needs_lease():
             return False
         for _ in range(3):
             await self._next_heartbeat(lock, after=250)
@@ -371,7 +371,7 @@ class Observer:
 
     async def _next_heartbeat(self, lock, *, after):
         self._clock.advance(after)
-        await until_async(lambda: lock._request.lease.deadline > holdfast.now() + 500 or not self.is_held(lock))
+        await until_async(lambda: lock._claim.lease.deadline > holdfast.now() + 500 or not self.is_held(lock))
 
     async def _is_held_at(self, lock, message):
         await until_async(lambda: message in self._caplog.text or not self.is_held(lock))
@@ -569,7 +569,7 @@ async def test_a_rebalance_waits_for_a_job_until_a_revocation(url, name, tmp_pat
             assert await observer.waits_beyond_deadline(moving)
             # Breaking the lock is a revocation that does not wait for the node's clock.
             operator.send("break", moving.name)
-            await until_async(lambda: moving._request.lease.deadline <= holdfast.now())
+            await until_async(lambda: moving._claim.lease.deadline <= holdfast.now())
             clock.advance(1)
             assert await until_async(hung_partitions) == [str(moving.partition)]
         finally:
@@ -587,7 +587,7 @@ async def test_a_handover_waits_for_a_thread_only_until_it_is_idle(url, name, tm
             task()
 
     def has_passed_on_after_heartbeat():
-        if scene.lock._request.lease.deadline > holdfast.now() + 500:
+        if scene.lock._claim.lease.deadline > holdfast.now() + 500:
             clock.advance(350)
         return not observer.is_held(scene.lock)
 

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 import holdfast
-from support.waiting import until, until_async, wait_for_background_requests, wait_for_heartbeat
+from support.waiting import until, until_async, wait_for_background_claims, wait_for_heartbeat
 
 pytestmark = pytest.mark.usefixtures("no_slowness_warnings")
 
@@ -100,7 +100,7 @@ def test_the_end_of_asyncio_run_hands_over_without_an_error(url, operator, name,
         return task
 
     asyncio.run(main())
-    wait_for_background_requests(name)
+    wait_for_background_claims(name)
     assert caplog.text == ""
     assert operator.is_free(f"{name}/partitions/0")
 

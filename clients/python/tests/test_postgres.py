@@ -273,9 +273,9 @@ def test_the_first_token_needs_only_the_documented_privileges(connection, multi_
 @pytest.mark.parametrize("names_resource", [False, True])
 def test_a_call_without_a_token_searches_neither_the_held_locks_nor_the_table(multi_lock, name, names_resource):
     driver = mock.Mock(spec=["cursor"])
-    with mock.patch("holdfast.postgres.open_requests") as open_requests:
+    with mock.patch("holdfast.postgres.open_claims") as open_claims:
         guard_transaction(driver, multi_lock, resource=name if names_resource else None)
-    open_requests.assert_not_called()
+    open_claims.assert_not_called()
     [statement] = driver.cursor().execute.call_args.args
     assert "holdfast_tokens" not in statement
 

@@ -43,13 +43,13 @@ def keep_gil(clock, monkeypatch, gate):
 
 
 def is_renewed_or_lost(lock, deadline):
-    return lock._request.lease.deadline > deadline or lock.lost.is_set()
+    return lock._claim.lease.deadline > deadline or lock.lost.is_set()
 
 
 @pytest.mark.release
 def test_a_busy_holder_renews_its_lock_on_a_new_connection(secure_options, name, clock, keep_gil, gate, on_connect):
     with holdfast.Client(**secure_options, ttl=TTL) as client, client.lock(f"billing/{name}") as lock:
-        deadline = lock._request.lease.deadline
+        deadline = lock._claim.lease.deadline
         break_connections(client)
         ports = on_connect(lambda _port: None)
         keep_gil()
@@ -62,7 +62,7 @@ def test_a_busy_holder_renews_its_lock_on_a_new_connection(secure_options, name,
 
 async def test_a_busy_asyncio_holder_renews_its_lock_on_a_new_connection(url, name, clock, keep_gil, gate):
     async with holdfast.AsyncClient(url, ttl=TTL, timeout=3600) as client, client.lock(name) as lock:
-        deadline = lock._request.lease.deadline
+        deadline = lock._claim.lease.deadline
         break_connections(client)
         keep_gil()
         clock.advance(TTL / 3 + 1)
@@ -115,7 +115,7 @@ def test_closing_the_client_ends_a_call_that_waits_for_a_response(url, secure_op
 def slow_handshakes(monkeypatch):
     """The handshakes with the `ports` stay silent until `may_finish` is set. `begun` lists their ports."""
     slow = SimpleNamespace(ports=set(), begun=[], may_finish=threading.Event())
-    open_socket = connector.Dialer._open
+    open_socket = connector.Connector._open
 
     def open_slowly(dialer, *arguments):
         if dialer.endpoint.port in slow.ports:
@@ -123,7 +123,7 @@ def slow_handshakes(monkeypatch):
             yield slow.may_finish.wait
         return (yield from open_socket(dialer, *arguments))
 
-    monkeypatch.setattr(connector.Dialer, "_open", open_slowly)
+    monkeypatch.setattr(connector.Connector, "_open", open_slowly)
     yield slow
     slow.may_finish.set()
 
@@ -157,7 +157,7 @@ def test_a_renewal_takes_a_freed_connection_during_its_own_handshake(gateways, u
         until(lambda: held)
         gateway.respond = lambda request: request.forward(url)
         slow_handshakes.ports.add(gateway.port)
-        deadline = lock._request.lease.deadline
+        deadline = lock._claim.lease.deadline
         clock.advance(TTL / 2)
         until(lambda: slow_handshakes.begun)
         held[0].succeed()
@@ -174,7 +174,7 @@ def test_a_release_ends_a_renewal_during_its_handshake_and_uses_that(gateways, n
         clock.advance(TTL / 2)
         until(lambda: slow_handshakes.begun)
         release = in_thread(lock.release)
-        until(lambda: lock._request.protocol_state is ProtocolState.RELEASING)
+        until(lambda: lock._claim.protocol_state is ProtocolState.RELEASING)
         slow_handshakes.may_finish.set()
         release.result(TIMEOUT)
     assert len(slow_handshakes.begun) == 1
@@ -240,11 +240,11 @@ def test_a_handshake_is_given_up_only_after_twenty_seconds(serve, monkeypatch):
     timeouts = []
 
     def stay_silent_once(dialer, *arguments):
-        monkeypatch.setattr(connector.Dialer, "_open", open_socket)
+        monkeypatch.setattr(connector.Connector, "_open", open_socket)
         yield timeouts.append
 
-    open_socket = connector.Dialer._open
-    monkeypatch.setattr(connector.Dialer, "_open", stay_silent_once)
+    open_socket = connector.Connector._open
+    monkeypatch.setattr(connector.Connector, "_open", stay_silent_once)
     with holdfast.Client(serve(Request.succeed).url, timeout=600) as client:
         assert client.leader("a") is None
     assert 10 < timeouts[0] <= 20
@@ -261,8 +261,8 @@ def test_only_four_hung_handshakes_at_a_time_last_twenty_seconds(serve, clock, g
         yield hang
         return (yield from open_socket(dialer, *arguments))
 
-    open_socket = connector.Dialer._open
-    monkeypatch.setattr(connector.Dialer, "_open", open_after_gate)
+    open_socket = connector.Connector._open
+    monkeypatch.setattr(connector.Connector, "_open", open_after_gate)
     with holdfast.Client(serve(Request.succeed).url, timeout=600) as client:
         calls = [in_thread(client.leader, "a") for _ in range(4)]
         until(lambda: len(timeouts) == 4)

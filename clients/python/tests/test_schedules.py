@@ -10,7 +10,7 @@ from zoneinfo import ZoneInfo
 import pytest
 
 import holdfast
-from support.waiting import until, until_async, wait_for_background_requests
+from support.waiting import until, until_async, wait_for_background_claims
 
 pytestmark = pytest.mark.usefixtures("no_slowness_warnings")
 
@@ -133,6 +133,6 @@ def test_the_end_of_asyncio_run_interrupts_a_run_and_uses_no_attempt(url, operat
         return task
 
     asyncio.run(main())
-    wait_for_background_requests(name)
+    wait_for_background_claims(name)
     assert caplog.text == ""
     assert operator.counted_failures(name) == [False]

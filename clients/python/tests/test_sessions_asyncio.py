@@ -91,7 +91,7 @@ async def test_a_thread_that_may_be_unrelated_delays_the_release_only_as_an_expi
         await until_async(checked.is_set)
         task.cancel()
         await asyncio.wait([task])
-        await until_async(lambda: lock._request.lease._own_deadline < float("inf"))
+        await until_async(lambda: lock._claim.lease._own_deadline < float("inf"))
         renew(session, clock)
         assert not operator.is_free(name)
         renew(session, clock)

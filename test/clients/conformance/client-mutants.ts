@@ -89,7 +89,7 @@ export const clientMutants: readonly ClientMutant[] = [
   ]),
   mutant('takes its own retried release for a loss', 'lost response to a release', [
     protocol,
-    ' and call.sent == 1',
+    ' and request.sent == 1',
     '',
   ]),
   mutant('repeats work whose release failed', 'outage during release', [protocol, 'or not has_run_out', 'or True']),
@@ -132,8 +132,8 @@ export const clientMutants: readonly ClientMutant[] = [
     'closes working connections when a new one fails, and gives renewals no other',
     'own waiters behind a connection limit',
     [pool, 'if reserved:', 'if True:'],
-    [pool, 'if self._urgent_queue.offer(', 'if not connection.was_idle and self._urgent_queue.offer('],
-    [pool, 'if not self._urgent_queue.offer(connection):', 'if True:'],
+    [pool, 'if self._urgent_dialer.offer(', 'if not connection.was_idle and self._urgent_dialer.offer('],
+    [pool, 'if not self._urgent_dialer.offer(connection):', 'if True:'],
     [pool, 'return self._idle.take(', 'return None if reserved else self._idle.take('],
   ),
   mutant('ignores Retry-After', 'own waiters behind a rate limit', [call, 'in (429, 503)', 'in ()']),
@@ -150,7 +150,7 @@ export const clientMutants: readonly ClientMutant[] = [
   ]),
   mutant('keeps its locks in a new cluster', 'replaced cluster', [
     protocol,
-    'self._request.cluster = response.cluster',
+    'self._claim.cluster = response.cluster',
     'pass',
   ]),
   mutant('releases the lock of running work when it closes', 'closed', [
@@ -269,7 +269,7 @@ export const clientMutants: readonly ClientMutant[] = [
   ]),
   mutant('keeps a partition that a response omits', 'partitions: work hangs', [
     partitions,
-    'request.expire(LockLost("the cluster has ended its grant"))',
+    'claim.expire(LockLost("the cluster has ended its grant"))',
     'pass',
   ]),
   mutant("gives a partition its session's deadline", 'partitions: maximum hold time', [

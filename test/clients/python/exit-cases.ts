@@ -41,7 +41,7 @@ def ignore_stop(lock):
     ready.wait()
     lock.lost.wait()
     # The grace period begins when only this lock and the manual one are left.
-    while len(holdfast._leases.claim.open_requests()) > 2: time.sleep(0.01)
+    while len(holdfast._leases.claim.open_claims()) > 2: time.sleep(0.01)
     clock.start()
     time.sleep(600)
 in_background(client.lead, "${name}/leader", lambda lock: (ready.wait(), lock.lost.wait()))

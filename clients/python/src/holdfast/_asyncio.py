@@ -18,12 +18,12 @@ from ._blocks import AsyncBlock, AsyncLockBlock, awaited
 from ._closing import Closing, Wait
 from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, done_elsewhere
 from ._errors import ClientClosed, HoldfastError, logger
-from ._leases.claim import QueueHandler, Request, logging_handler_failure
-from ._leases.session import SessionRequest
+from ._leases.claim import Claim, QueueHandler, logging_handler_failure
+from ._leases.session import SessionClaim
 from ._leases.tracking.leftover import BlockWork, Leftover
 from ._recipes.election import Campaign, ErrorHandler, Leader, leader_in, leaders
-from ._recipes.inspection import LockInfo, LockSummary, lock_pages, read_call, read_lock
-from ._recipes.worker import Worker, WorkRequest, current_work
+from ._recipes.inspection import LockInfo, LockSummary, lock_pages, read_lock, read_request
+from ._recipes.worker import WorkClaim, Worker, current_work
 from ._settings.options import (
     HoldOptions,
     LockOptions,
@@ -48,19 +48,19 @@ _STOP_MESSAGE = "the work under a Holdfast lock must stop"
 class AsyncLostEvent:
     """The reading side of an `asyncio.Event`. Other threads may call `is_set` too."""
 
-    def __init__(self, request: Request) -> None:
-        self._request = request
+    def __init__(self, claim: Claim) -> None:
+        self._claim = claim
 
     def __bool__(self) -> bool:
         return self.is_set()
 
     def is_set(self) -> bool:
-        self._request.add_user()
-        return self._request.must_stop()
+        self._claim.add_user()
+        return self._claim.must_stop()
 
     async def wait(self, timeout: Duration | None = None) -> bool:
         """Returns True as soon as the event is set, or False after the timeout."""
-        return await _wait_for(self._request, self.is_set, wait_seconds(timeout))
+        return await _wait_for(self._claim, self.is_set, wait_seconds(timeout))
 
 
 class AsyncLock(BaseLock):
@@ -69,7 +69,7 @@ class AsyncLock(BaseLock):
     @property
     def lost(self) -> AsyncLostEvent:
         """An event that is set when the work must stop: the lock is lost, revoked or released, or the client closes."""
-        return AsyncLostEvent(self._request)
+        return AsyncLostEvent(self._claim)
 
     async def proclaim(self, value: object) -> None:
         """Replaces the value that `leader` and `observe` report for this holder."""
@@ -79,16 +79,16 @@ class AsyncLock(BaseLock):
     async def release(self) -> None:
         """Releases the lock. Raises LockLost if it was lost before, and Unavailable if no node confirms the release."""
         try:
-            if (work_error := self._request.work_error()) is not None:
+            if (work_error := self._claim.work_error()) is not None:
                 # That exception fails the attempt, and no error of the release may replace it.
-                await _finish(self._request, work_error)
+                await _finish(self._claim, work_error)
                 return
-            self._request.withhold_outcome()
-            await _finish(self._request, None)
+            self._claim.withhold_outcome()
+            await _finish(self._claim, None)
         except BaseException as error:
-            self._request.ensure_finished(error)
+            self._claim.ensure_finished(error)
             raise
-        self._request.conclude(must_confirm=True)
+        self._claim.conclude(must_confirm=True)
 
 
 class _AsyncLocker(BaseLocker):
@@ -103,7 +103,7 @@ class _AsyncLocker(BaseLocker):
         **options: Unpack[LockOptions],
     ) -> AsyncLockBlock[AsyncLock]:
         """Holds the lock during the block. If the lock is lost, the block is canceled and raises LockLost."""
-        return AsyncLockBlock(lambda: self._hold(self._request(name, lock_fields(options), wait, on_queued)))
+        return AsyncLockBlock(lambda: self._hold(self._claim(name, lock_fields(options), wait, on_queued)))
 
     def try_lock(self, name: str, **options: Unpack[LockOptions]) -> AsyncLockBlock[AsyncLock]:
         """Like `lock`, but does not wait. If the lock is busy, it raises LockBusy, and the block does not run."""
@@ -118,7 +118,7 @@ class _AsyncLocker(BaseLocker):
         **options: Unpack[LockOptions],
     ) -> AsyncLock:
         """Acquires the lock until you release it. No task is canceled if it is lost, so watch its `lost` event."""
-        return await self._acquire(self._request(name, lock_fields(options), wait, on_queued))
+        return await self._acquire(self._claim(name, lock_fields(options), wait, on_queued))
 
     def lock_all(
         self,
@@ -130,7 +130,7 @@ class _AsyncLocker(BaseLocker):
     ) -> AsyncLockBlock[AsyncLock]:
         """Like `lock`, for up to 64 exclusive locks that are acquired atomically. The loss of one stops the work."""
         listed = lock_names(names)
-        return AsyncLockBlock(lambda: self._hold(self._multi_request(listed, options, wait, on_queued)))
+        return AsyncLockBlock(lambda: self._hold(self._multi_claim(listed, options, wait, on_queued)))
 
     async def acquire_all(
         self,
@@ -141,7 +141,7 @@ class _AsyncLocker(BaseLocker):
         **options: Unpack[HoldOptions],
     ) -> AsyncLock:
         """Like `acquire`, for up to 64 exclusive locks that are acquired atomically, and released together."""
-        return await self._acquire(self._multi_request(names, options, wait, on_queued))
+        return await self._acquire(self._multi_claim(names, options, wait, on_queued))
 
     async def lead(
         self,
@@ -159,62 +159,62 @@ class _AsyncLocker(BaseLocker):
         fields = election_fields(value, options)
         campaign = Campaign(on_error, retry_denied=retry_denied)
         while True:
-            request = self._campaign_request(name, fields, on_queued, delay=campaign.delay)
+            claim = self._campaign_claim(name, fields, on_queued, delay=campaign.delay)
             try:
-                async with self._block(request) as lock:
+                async with self._block(claim) as lock:
                     await _execute(work, lock)
                 return
             except Exception as error:
-                if not campaign.continues_after(request, error):
+                if not campaign.continues_after(claim, error):
                     return
                 if inspect.iscoroutine(campaign.handler_result):
                     await campaign.handler_result
             finally:
-                request.free_abandoned_resources()
+                claim.free_abandoned_resources()
 
-    async def _acquire(self, request: Request) -> AsyncLock:
+    async def _acquire(self, claim: Claim) -> AsyncLock:
         try:
             try:
-                self._client._process.start(request)
-                return await self._take(request)
+                self._client._process.start(claim)
+                return await self._take(claim)
             except BaseException as error:
-                await _finish(request, error)
+                await _finish(claim, error)
                 raise
         except BaseException as error:
-            request.ensure_finished(error)
+            claim.ensure_finished(error)
             raise
 
-    async def _take(self, request: Request) -> AsyncLock:
-        if request.on_queued is not None:
-            await _report_positions(request, request.on_queued)
-        await _wait_for(request, request.has_acquire_result)
-        request.take()
-        return AsyncLock(self._client, request)
+    async def _take(self, claim: Claim) -> AsyncLock:
+        if claim.on_queued is not None:
+            await _report_positions(claim, claim.on_queued)
+        await _wait_for(claim, claim.has_acquire_result)
+        claim.take()
+        return AsyncLock(self._client, claim)
 
-    def _block(self, request: Request) -> AsyncBlock[AsyncLock]:
-        return AsyncBlock(lambda: self._hold(request))
+    def _block(self, claim: Claim) -> AsyncBlock[AsyncLock]:
+        return AsyncBlock(lambda: self._hold(claim))
 
-    async def _hold(self, request: Request) -> AsyncGenerator[AsyncLock]:
+    async def _hold(self, claim: Claim) -> AsyncGenerator[AsyncLock]:
         try:
             try:
-                self._client._start_block(request, holder=asyncio.current_task())
-                lock = await self._take(request)
+                self._client._start_block(claim, holder=asyncio.current_task())
+                lock = await self._take(claim)
                 with (
-                    _outlasting_threads(request, delegates_work=self._client._delegates_work),
-                    _cancel_on_stop(request),
+                    _outlasting_threads(claim, delegates_work=self._client._delegates_work),
+                    _cancel_on_stop(claim),
                 ):
                     yield lock
             except BaseException as error:
                 # After a failure, the end of `asyncio.run` cancels even an uninterrupted step, but not its subprocess.
-                if isinstance(error, asyncio.CancelledError) and now() >= request.grace_until:
-                    request.forgo_release()
-                await _finish(request, error)
+                if isinstance(error, asyncio.CancelledError) and now() >= claim.grace_until:
+                    claim.forgo_release()
+                await _finish(claim, error)
                 raise
-            await _finish(request, None)
+            await _finish(claim, None)
         except BaseException as error:
-            request.ensure_finished(error)
+            claim.ensure_finished(error)
             raise
-        request.conclude(must_confirm=False)
+        claim.conclude(must_confirm=False)
 
 
 class AsyncSession(_AsyncLocker, BaseSession):
@@ -249,11 +249,11 @@ class AsyncClient(_AsyncLocker, BaseClient):
 
     def session(self, **options: Unpack[SessionOptions]) -> AsyncBlock[AsyncSession]:
         """Opens a session for the block, and closes it afterwards. Raises LockLost at the end if it was lost."""
-        return AsyncBlock(lambda: self._hold_session(self._session_request(options)))
+        return AsyncBlock(lambda: self._hold_session(self._session_claim(options)))
 
     async def open_session(self, **options: Unpack[SessionOptions]) -> AsyncSession:
         """Opens a session, and renews it until you call its `close`."""
-        return await self._open_session(self._session_request(options))
+        return await self._open_session(self._session_claim(options))
 
     def current_lock(self) -> AsyncLock:
         """Returns the lock of the innermost running function that is decorated with this client's `lock`."""
@@ -300,14 +300,14 @@ class AsyncClient(_AsyncLocker, BaseClient):
         Raises AttemptsExhausted if the run was given up.
         """
         check_work(work)
-        request = self._request(job, run_fields(run, options), wait, on_queued)
+        claim = self._claim(job, run_fields(run, options), wait, on_queued)
         try:
-            async with self._block(request) as lock:
-                return OnceResult(ran=True, result=await _execute(work, lock), owner=request.fields["owner"])
+            async with self._block(claim) as lock:
+                return OnceResult(ran=True, result=await _execute(work, lock), owner=claim.fields["owner"])
         except HoldfastError as error:
-            return done_elsewhere(request, error)
+            return done_elsewhere(claim, error)
         finally:
-            request.free_abandoned_resources()
+            claim.free_abandoned_resources()
 
     async def schedule(
         self,
@@ -362,9 +362,9 @@ class AsyncClient(_AsyncLocker, BaseClient):
 
     async def leader(self, name: str) -> Leader | None:
         """Returns the current leader of an election, or None if it has none."""
-        call = read_call(name)
+        request = read_request(name)
         cancellation = self._cancellation()
-        return leader_in(await _in_thread(lambda: self._call(call, cancellation), cancellation))
+        return leader_in(await _in_thread(lambda: self._call(request, cancellation), cancellation))
 
     async def observe(self, name: str) -> AsyncGenerator[Leader | None]:
         """Yields the current leader and then each change. It outlasts outages, and ends when the client is closed."""
@@ -382,19 +382,19 @@ class AsyncClient(_AsyncLocker, BaseClient):
         """Returns True once closing has ended, or False after the timeout. See `Client.wait_closed`."""
         return await _await(self._wait_closed(timeout, caller=asyncio.current_task()))
 
-    async def _open_session(self, request: SessionRequest) -> AsyncSession:
+    async def _open_session(self, claim: SessionClaim) -> AsyncSession:
         try:
-            self._process.start(request)
-            await _wait_for(request, request.has_acquire_result)
-            request.take()
-            return AsyncSession(self, request)
+            self._process.start(claim)
+            await _wait_for(claim, claim.has_acquire_result)
+            claim.take()
+            return AsyncSession(self, claim)
         except BaseException:
-            request.close()
+            claim.close()
             raise
 
-    async def _hold_session(self, request: SessionRequest) -> AsyncGenerator[AsyncSession]:
+    async def _hold_session(self, claim: SessionClaim) -> AsyncGenerator[AsyncSession]:
         try:
-            session = await self._open_session(request)
+            session = await self._open_session(claim)
             try:
                 yield session
             except BaseException as error:
@@ -405,7 +405,7 @@ class AsyncClient(_AsyncLocker, BaseClient):
                 await session.close()
         except BaseException:
             # A signal handler may have raised before closing had begun.
-            request.close_with_locks()
+            claim.close_with_locks()
             raise
         session._raise_loss()
 
@@ -426,7 +426,7 @@ class _WorkerTasks:
         self._work = work
         self._on_error = on_error
         # The event loop keeps only weak references to its tasks.
-        self._tasks: dict[asyncio.Task[None], WorkRequest] = {}
+        self._tasks: dict[asyncio.Task[None], WorkClaim] = {}
 
     async def run(self) -> None:
         loop = asyncio.get_running_loop()
@@ -434,7 +434,7 @@ class _WorkerTasks:
         worker = self._worker
         worker.on_error = self._on_error
         worker.reporter = asyncio.current_task()
-        worker.launch = lambda request: loop.call_soon_threadsafe(self._start_task, request, context=context)
+        worker.launch = lambda claim: loop.call_soon_threadsafe(self._start_task, claim, context=context)
         try:
             with _logging_rejection(worker.name):
                 self._client._process.start(worker)
@@ -474,37 +474,37 @@ class _WorkerTasks:
             # Its traceback would keep the local variables of the work alive until the next error.
             del error
 
-    def _start_task(self, request: WorkRequest) -> None:
-        task = asyncio.create_task(self._hold_and_work(request), name=request.name)
-        self._tasks[task] = request
+    def _start_task(self, claim: WorkClaim) -> None:
+        task = asyncio.create_task(self._hold_and_work(claim), name=claim.name)
+        self._tasks[task] = claim
         task.add_done_callback(self._end_task)
 
     def _end_task(self, task: asyncio.Task[None]) -> None:
         error = asyncio.CancelledError() if task.cancelled() else task.exception()
-        request = self._tasks.pop(task)
-        # The request outlives the task, whose exception would keep the local variables of the work alive.
-        request.holder = _ENDED_TASK
-        self._worker.end_work(request, error)
+        claim = self._tasks.pop(task)
+        # The claim outlives the task, whose exception would keep the local variables of the work alive.
+        claim.holder = _ENDED_TASK
+        self._worker.end_work(claim, error)
 
-    async def _hold_and_work(self, request: WorkRequest) -> None:
-        current_work.set(request)
+    async def _hold_and_work(self, claim: WorkClaim) -> None:
+        current_work.set(claim)
         try:
-            async with self._client._block(request) as lock:
-                await self._call_work(request, lock)
+            async with self._client._block(claim) as lock:
+                await self._call_work(claim, lock)
         except ClientClosed:
             # The end of `asyncio.run` would log it as unhandled.
-            if not request.was_interrupted():
+            if not claim.was_interrupted():
                 raise
 
-    async def _call_work(self, request: WorkRequest, lock: AsyncLock) -> None:
+    async def _call_work(self, claim: WorkClaim, lock: AsyncLock) -> None:
         try:
             await _execute(self._work, lock)
         except (asyncio.CancelledError, ClientClosed) as error:
             # A shutdown that cancels all tasks stops the worker a moment later, when nothing is left to drain.
-            await _wait_for(request, request.must_stop, _SHUTDOWN_WAIT)
-            if not request.must_stop() and not self._worker.has_drained():
+            await _wait_for(claim, claim.must_stop, _SHUTDOWN_WAIT)
+            if not claim.must_stop() and not self._worker.has_drained():
                 self._worker.close()
-            request.fail_unless_stopped(error)
+            claim.fail_unless_stopped(error)
             raise
 
 
@@ -519,7 +519,7 @@ def _logging_rejection(name: str) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def _cancel_on_stop(request: Request) -> Iterator[None]:
+def _cancel_on_stop(claim: Claim) -> Iterator[None]:
     """Cancels the current task when the work must stop, and raises the reason instead, as `asyncio.timeout` does."""
     task = asyncio.current_task()
     assert task is not None
@@ -528,11 +528,11 @@ def _cancel_on_stop(request: Request) -> Iterator[None]:
 
     def look() -> None:
         nonlocal reason
-        if reason is None and not request.has_caller_left() and (reason := request.stop_reason()) is not None:
+        if reason is None and not claim.has_caller_left() and (reason := claim.stop_reason()) is not None:
             task.cancel(_STOP_MESSAGE)
 
     try:
-        with _Watch(request, look):
+        with _Watch(claim, look):
             yield
     except asyncio.CancelledError as error:
         # If other code has canceled the task as well, that cancellation must propagate.
@@ -545,10 +545,10 @@ def _cancel_on_stop(request: Request) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def _outlasting_threads(request: Request, *, delegates_work: bool) -> Iterator[None]:
+def _outlasting_threads(claim: Claim, *, delegates_work: bool) -> Iterator[None]:
     """Delays the release of a canceled block for the work that it may have left in other threads."""
     block_work = BlockWork(delegates_work=delegates_work)
-    request.block_work = block_work
+    claim.block_work = block_work
     cancellation: BaseException | None = None
     try:
         yield
@@ -559,13 +559,13 @@ def _outlasting_threads(request: Request, *, delegates_work: bool) -> Iterator[N
     finally:
         block_work.end()
         # The client may also have canceled the task because of an inner or an outer lock.
-        if request.must_stop() or (cancellation is not None and _STOP_MESSAGE in cancellation.args):
+        if claim.must_stop() or (cancellation is not None and _STOP_MESSAGE in cancellation.args):
             leftover = block_work.possible_work()
         elif cancellation is not None:
             leftover = block_work.known_work()
         else:
             leftover = Leftover()
-        request.end_block(block_work, leftover)
+        claim.end_block(block_work, leftover)
 
 
 class _Watch:
@@ -636,18 +636,18 @@ async def _close(closing: Closing) -> None:
         closing.finish_in_background()
 
 
-async def _report_positions(request: Request, on_queued: QueueHandler) -> None:
+async def _report_positions(claim: Claim, on_queued: QueueHandler) -> None:
     """Calls the handler with each new queue position, until the wait is over."""
-    while await _wait_for(request, request.has_acquire_news) and (position := request.next_position()):
-        with logging_handler_failure(request):
+    while await _wait_for(claim, claim.has_acquire_news) and (position := claim.next_position()):
+        with logging_handler_failure(claim):
             result = on_queued(position)
             if inspect.isawaitable(result):
                 await result
 
 
-async def _finish(request: Request, error: BaseException | None) -> None:
-    request.finish(error)
-    await _wait_for(request, request.has_release_result, request.release_timeout())
+async def _finish(claim: Claim, error: BaseException | None) -> None:
+    claim.finish(error)
+    await _wait_for(claim, claim.has_release_result, claim.release_timeout())
 
 
 async def _execute[T](work: Callable[[AsyncLock], Awaitable[T] | T], lock: AsyncLock) -> T:

@@ -14,14 +14,14 @@ from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
 from ._closing import Closing, Wait, WorkerClosing, block_on
 from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, done_elsewhere
 from ._errors import ClientClosed, HoldfastError
-from ._leases.claim import QueueHandler, Request, logging_handler_failure
+from ._leases.claim import Claim, QueueHandler, logging_handler_failure
 from ._leases.failure import is_failure
-from ._leases.session import SessionRequest
+from ._leases.session import SessionClaim
 from ._leases.states import ClientState
 from ._recipes.election import Campaign, ErrorHandler, Leader, leader_in, leaders
-from ._recipes.inspection import LockInfo, LockSummary, lock_pages, read_call, read_lock
+from ._recipes.inspection import LockInfo, LockSummary, lock_pages, read_lock, read_request
 from ._recipes.work_threads import WorkThreads
-from ._recipes.worker import Worker, WorkRequest, current_work
+from ._recipes.worker import WorkClaim, Worker, current_work
 from ._settings.options import (
     HoldOptions,
     LockOptions,
@@ -41,18 +41,18 @@ from ._settings.options import (
 class LostEvent:
     """The reading side of a `threading.Event`. It reads the clock, so it is accurate immediately after a pause."""
 
-    def __init__(self, request: Request) -> None:
-        self._request = request
+    def __init__(self, claim: Claim) -> None:
+        self._claim = claim
 
     def __bool__(self) -> bool:
         return self.is_set()
 
     def is_set(self) -> bool:
-        return self._request.must_stop()
+        return self._claim.must_stop()
 
     def wait(self, timeout: Duration | None = None) -> bool:
         """Returns True as soon as the event is set, or False after the timeout."""
-        return self._request.wait_for(self.is_set, wait_seconds(timeout))
+        return self._claim.wait_for(self.is_set, wait_seconds(timeout))
 
 
 class Lock(BaseLock):
@@ -61,7 +61,7 @@ class Lock(BaseLock):
     @property
     def lost(self) -> LostEvent:
         """An event that is set when the work must stop: the lock is lost, revoked or released, or the client closes."""
-        return LostEvent(self._request)
+        return LostEvent(self._claim)
 
     def proclaim(self, value: object) -> None:
         """Replaces the value that `leader` and `observe` report for this holder."""
@@ -74,16 +74,16 @@ class Lock(BaseLock):
         While an exception of the run's work is being handled, the release fails the attempt instead.
         """
         try:
-            if (work_error := self._request.work_error()) is not None:
+            if (work_error := self._claim.work_error()) is not None:
                 # That exception fails the attempt, and no error of the release may replace it.
-                _finish(self._request, work_error)
+                _finish(self._claim, work_error)
                 return
-            self._request.withhold_outcome()
-            _finish(self._request, None)
+            self._claim.withhold_outcome()
+            _finish(self._claim, None)
         except BaseException as error:
-            self._request.ensure_finished(error)
+            self._claim.ensure_finished(error)
             raise
-        self._request.conclude(must_confirm=True)
+        self._claim.conclude(must_confirm=True)
 
 
 class Running:
@@ -143,7 +143,7 @@ class _Locker(BaseLocker):
         the block if the lock was lost meanwhile, even if the work completed. As a decorator, it holds the lock during
         each call of the function.
         """
-        return LockBlock(lambda: self._hold(self._request(name, lock_fields(options), wait, on_queued)))
+        return LockBlock(lambda: self._hold(self._claim(name, lock_fields(options), wait, on_queued)))
 
     def try_lock(self, name: str, **options: Unpack[LockOptions]) -> LockBlock[Lock]:
         """Like `lock`, but does not wait. If the lock is busy, it raises LockBusy, and the block does not run."""
@@ -158,7 +158,7 @@ class _Locker(BaseLocker):
         **options: Unpack[LockOptions],
     ) -> Lock:
         """Acquires the lock, and renews it until you call its `release`. Closing the client does not release it."""
-        return self._acquire(self._request(name, lock_fields(options), wait, on_queued))
+        return self._acquire(self._claim(name, lock_fields(options), wait, on_queued))
 
     def lock_all(
         self,
@@ -170,7 +170,7 @@ class _Locker(BaseLocker):
     ) -> LockBlock[Lock]:
         """Like `lock`, for up to 64 exclusive locks that are acquired atomically. The loss of one stops the work."""
         listed = lock_names(names)
-        return LockBlock(lambda: self._hold(self._multi_request(listed, options, wait, on_queued)))
+        return LockBlock(lambda: self._hold(self._multi_claim(listed, options, wait, on_queued)))
 
     def acquire_all(
         self,
@@ -181,7 +181,7 @@ class _Locker(BaseLocker):
         **options: Unpack[HoldOptions],
     ) -> Lock:
         """Like `acquire`, for up to 64 exclusive locks that are acquired atomically, and released together."""
-        return self._acquire(self._multi_request(names, options, wait, on_queued))
+        return self._acquire(self._multi_claim(names, options, wait, on_queued))
 
     def lead(
         self,
@@ -204,52 +204,52 @@ class _Locker(BaseLocker):
         fields = election_fields(value, options)
         campaign = Campaign(on_error, retry_denied=retry_denied)
         while True:
-            request = self._campaign_request(name, fields, on_queued, delay=campaign.delay)
+            claim = self._campaign_claim(name, fields, on_queued, delay=campaign.delay)
             try:
-                with self._block(request) as lock:
+                with self._block(claim) as lock:
                     completed(work(lock))
                 return
             except Exception as error:
-                if not campaign.continues_after(request, error):
+                if not campaign.continues_after(claim, error):
                     return
             finally:
-                request.free_abandoned_resources()
+                claim.free_abandoned_resources()
 
-    def _acquire(self, request: Request) -> Lock:
+    def _acquire(self, claim: Claim) -> Lock:
         try:
             try:
-                self._client._process.start(request)
-                return self._take(request)
+                self._client._process.start(claim)
+                return self._take(claim)
             except BaseException as error:
-                _finish(request, error)
+                _finish(claim, error)
                 raise
         except BaseException as error:
-            request.ensure_finished(error)
+            claim.ensure_finished(error)
             raise
 
-    def _take(self, request: Request) -> Lock:
-        if request.on_queued is not None:
-            _report_positions(request, request.on_queued)
-        request.wait_for(request.has_acquire_result)
-        request.take()
-        return Lock(self._client, request)
+    def _take(self, claim: Claim) -> Lock:
+        if claim.on_queued is not None:
+            _report_positions(claim, claim.on_queued)
+        claim.wait_for(claim.has_acquire_result)
+        claim.take()
+        return Lock(self._client, claim)
 
-    def _block(self, request: Request) -> Block[Lock]:
-        return Block(lambda: self._hold(request))
+    def _block(self, claim: Claim) -> Block[Lock]:
+        return Block(lambda: self._hold(claim))
 
-    def _hold(self, request: Request) -> Generator[Lock]:
+    def _hold(self, claim: Claim) -> Generator[Lock]:
         try:
             try:
-                self._client._start_block(request, holder=threading.current_thread())
-                yield self._take(request)
+                self._client._start_block(claim, holder=threading.current_thread())
+                yield self._take(claim)
             except BaseException as error:
-                _finish(request, error)
+                _finish(claim, error)
                 raise
-            _finish(request, None)
+            _finish(claim, None)
         except BaseException as error:
-            request.ensure_finished(error)
+            claim.ensure_finished(error)
             raise
-        request.conclude(must_confirm=False)
+        claim.conclude(must_confirm=False)
 
 
 class Session(_Locker, BaseSession):
@@ -285,11 +285,11 @@ class Client(_Locker, BaseClient):
 
     def session(self, **options: Unpack[SessionOptions]) -> Block[Session]:
         """Opens a session for the block, and closes it afterwards. Raises LockLost at the end if it was lost."""
-        return Block(lambda: self._hold_session(self._session_request(options)))
+        return Block(lambda: self._hold_session(self._session_claim(options)))
 
     def open_session(self, **options: Unpack[SessionOptions]) -> Session:
         """Opens a session, and renews it until you call its `close`."""
-        return self._open_session(self._session_request(options))
+        return self._open_session(self._session_claim(options))
 
     def current_lock(self) -> Lock:
         """Returns the lock of the innermost running function that is decorated with this client's `lock`."""
@@ -312,14 +312,14 @@ class Client(_Locker, BaseClient):
         Raises AttemptsExhausted if the run was given up.
         """
         _check_blocking(work)
-        request = self._request(job, run_fields(run, options), wait, on_queued)
+        claim = self._claim(job, run_fields(run, options), wait, on_queued)
         try:
-            with self._block(request) as lock:
-                return OnceResult(ran=True, result=completed(work(lock)), owner=request.fields["owner"])
+            with self._block(claim) as lock:
+                return OnceResult(ran=True, result=completed(work(lock)), owner=claim.fields["owner"])
         except HoldfastError as error:
-            return done_elsewhere(request, error)
+            return done_elsewhere(claim, error)
         finally:
-            request.free_abandoned_resources()
+            claim.free_abandoned_resources()
 
     def schedule(
         self,
@@ -369,7 +369,7 @@ class Client(_Locker, BaseClient):
 
     def leader(self, name: str) -> Leader | None:
         """Returns the current leader of an election, or None if it has none."""
-        return leader_in(self._call(read_call(name), self._cancellation()))
+        return leader_in(self._call(read_request(name), self._cancellation()))
 
     def observe(self, name: str) -> Generator[Leader | None]:
         """Yields the current leader and then each change. It outlasts outages, and ends when the client is closed."""
@@ -399,19 +399,19 @@ class Client(_Locker, BaseClient):
         """
         return _wait_for(self._wait_closed(timeout, caller=threading.current_thread()))
 
-    def _open_session(self, request: SessionRequest) -> Session:
+    def _open_session(self, claim: SessionClaim) -> Session:
         try:
-            self._process.start(request)
-            request.wait_for(request.has_acquire_result)
-            request.take()
-            return Session(self, request)
+            self._process.start(claim)
+            claim.wait_for(claim.has_acquire_result)
+            claim.take()
+            return Session(self, claim)
         except BaseException:
-            request.close()
+            claim.close()
             raise
 
-    def _hold_session(self, request: SessionRequest) -> Generator[Session]:
+    def _hold_session(self, claim: SessionClaim) -> Generator[Session]:
         try:
-            session = self._open_session(request)
+            session = self._open_session(claim)
             try:
                 yield session
             except BaseException as error:
@@ -420,7 +420,7 @@ class Client(_Locker, BaseClient):
             session.close()
         except BaseException:
             # A signal handler may have raised before closing had begun.
-            request.close_with_locks()
+            claim.close_with_locks()
             raise
         session._raise_loss()
 
@@ -431,7 +431,7 @@ class Client(_Locker, BaseClient):
         worker.on_error = on_error
         worker.is_start_awaited = True
         try:
-            WorkThreads(worker, lambda request: self._hold_and_work(request, work)).start()
+            WorkThreads(worker, lambda claim: self._hold_and_work(claim, work)).start()
             self._process.start(worker)
             if on_error is not None:
                 reporter = threading.Thread(target=_report_until_end, args=(worker, on_error), daemon=True)
@@ -444,15 +444,15 @@ class Client(_Locker, BaseClient):
             raise
         return Running(worker)
 
-    def _hold_and_work(self, request: WorkRequest, work: Callable[[Lock], object]) -> None:
-        current_work.set(request)
-        with self._block(request) as lock:
+    def _hold_and_work(self, claim: WorkClaim, work: Callable[[Lock], object]) -> None:
+        current_work.set(claim)
+        with self._block(claim) as lock:
             try:
                 completed(work(lock))
             except (SystemExit, KeyboardInterrupt, asyncio.CancelledError, ClientClosed) as error:
                 # Signal handlers run in the main thread, so only closing this client is a shutdown.
                 if self._process.state is ClientState.OPEN:
-                    request.fail_unless_stopped(error)
+                    claim.fail_unless_stopped(error)
                 raise
 
 
@@ -497,16 +497,16 @@ def _report_until_end(worker: Worker[Any], on_error: ErrorHandler) -> None:
         worker.drop_handler()
 
 
-def _report_positions(request: Request, on_queued: QueueHandler) -> None:
+def _report_positions(claim: Claim, on_queued: QueueHandler) -> None:
     """Calls the handler with each new queue position, until the wait is over."""
-    while request.wait_for(request.has_acquire_news) and (position := request.next_position()):
-        with logging_handler_failure(request):
+    while claim.wait_for(claim.has_acquire_news) and (position := claim.next_position()):
+        with logging_handler_failure(claim):
             completed(on_queued(position))
 
 
-def _finish(request: Request, error: BaseException | None) -> None:
-    request.finish(error)
-    request.wait_for(request.has_release_result, request.release_timeout())
+def _finish(claim: Claim, error: BaseException | None) -> None:
+    claim.finish(error)
+    claim.wait_for(claim.has_release_result, claim.release_timeout())
     work = current_work.get()
-    if work is not None and work is not request and request.was_interrupted():
+    if work is not None and work is not claim and claim.was_interrupted():
         work.has_interrupted_inner_lock = True

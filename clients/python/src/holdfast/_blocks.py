@@ -44,7 +44,7 @@ class _BaseBlock[Steps](ABC):
         self._statement = weakref.ref(statement, self._end_statement)
 
     def _end_statement(self, _statement: object) -> None:
-        # In a forked child, the stacks of the other threads are dropped too. Ending an inherited request does nothing.
+        # In a forked child, the stacks of the other threads are dropped too. Ending an inherited claim does nothing.
         if self._is_used:
             self._close_steps()
         self._statement = None

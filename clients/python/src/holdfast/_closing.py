@@ -27,9 +27,9 @@ from ._base.clock import CLOCK_CHECK_INTERVAL, now
 from ._base.waitable import Waitable
 from ._errors import logger
 from ._leases.activity import Activity
-from ._leases.claim import Request, held_locks
+from ._leases.claim import Claim, held_locks
 from ._leases.failure import GRACE_PERIOD, is_failure, uncaught_exception
-from ._leases.session import SessionRequest
+from ._leases.session import SessionClaim
 from ._leases.states import ClientState
 from ._leases.tracking.submissions import unrecorded_threads
 from ._process import Process
@@ -44,17 +44,17 @@ _SHOW_FAILURE_AFTER = 1.0
 _NAMES_MAX = 5
 
 # The blocks in which the current code runs. The tasks that a block starts inherit them, and the block may await those.
-_enclosing_blocks: ContextVar[tuple[weakref.ref[Request], ...]] = ContextVar("holdfast_blocks", default=())
+_enclosing_blocks: ContextVar[tuple[weakref.ref[Claim], ...]] = ContextVar("holdfast_blocks", default=())
 
 
-def enter_block(request: Request) -> None:
+def enter_block(claim: Claim) -> None:
     """A block may end in another context, so ended blocks are dropped here and not at their end."""
-    _enclosing_blocks.set(tuple(map(weakref.ref, [*_open_blocks(), request])))
+    _enclosing_blocks.set(tuple(map(weakref.ref, [*_open_blocks(), claim])))
 
 
-def _open_blocks() -> list[Request]:
-    requests = (reference() for reference in _enclosing_blocks.get())
-    return [request for request in requests if request is not None and not request.has_caller_left()]
+def _open_blocks() -> list[Claim]:
+    claims = (reference() for reference in _enclosing_blocks.get())
+    return [claim for claim in claims if claim is not None and not claim.has_caller_left()]
 
 
 @dataclass(frozen=True)
@@ -83,7 +83,7 @@ def _is_inside_work(scope: _Scope, caller: object) -> bool:
     return any(activity.depends_on(caller) for activity in scope.activities())
 
 
-def wait_until_closed(scope: Process | SessionRequest, *, caller: object, timeout: float) -> Wait:
+def wait_until_closed(scope: Process | SessionClaim, *, caller: object, timeout: float) -> Wait:
     if timeout == math.inf and _is_inside_work(scope, caller):
         raise RuntimeError("wait_closed() would wait for the work that has called it: call it outside the work")
     return Wait(scope, scope.is_closed, timeout)
@@ -114,7 +114,7 @@ class _BaseClosing:
         """Whether the caller is work, or has inherited the context of work, and so cannot wait without a limit."""
         return bool(self._own)
 
-    def _wait_briefly(self, scope: Process | SessionRequest) -> Iterator[Wait]:
+    def _wait_briefly(self, scope: Process | SessionClaim) -> Iterator[Wait]:
         """Waits for a close in the background, for as long as a caller may that `may_block_work`."""
         # Any other work may need a lock or a mutex that the caller holds.
         if self._is_inside_work:
@@ -155,7 +155,7 @@ class _BaseClosing:
         logger.warning(
             "the failure is raised although the work under %s has not stopped within %g s. "
             "The client keeps renewing until that work returns, or the process ends",
-            _describe(held_locks(self._working_requests())),
+            _describe(held_locks(self._working_claims())),
             GRACE_PERIOD,
         )
 
@@ -173,8 +173,8 @@ class _BaseClosing:
             self._report_long_wait()
             yield Wait(subject, is_over, min(until - now(), CLOCK_CHECK_INTERVAL))
 
-    def _working_requests(self) -> list[Request]:
-        return [each for each in self._scope.activities() if isinstance(each, Request) and each.is_working()]
+    def _working_claims(self) -> list[Claim]:
+        return [each for each in self._scope.activities() if isinstance(each, Claim) and each.is_working()]
 
     def _is_other_work(self, activity: Activity) -> bool:
         return activity not in self._own and activity.is_working()
@@ -182,18 +182,18 @@ class _BaseClosing:
     def _report_long_wait(self) -> None:
         if self._has_failed or self._scope.has_reported_wait or now() < self._began_at + _REPORT_AFTER:
             return
-        if requests := self._working_requests():
+        if claims := self._working_claims():
             self._scope.has_reported_wait = True
             logger.warning(
                 "close() has waited %g s for the work under %s, and keeps renewing until that work returns. "
                 "Make the work stop when lock.lost is set, or pass timeout to close()",
                 _REPORT_AFTER,
-                _describe(request.name for request in requests),
+                _describe(claim.name for claim in claims),
             )
 
     def _abandon_other_work(self) -> None:
         for activity in list(filter(self._is_other_work, self._scope.activities())):
-            if isinstance(activity, Request):
+            if isinstance(activity, Claim):
                 logger.warning(
                     "lock %r is left to expire, because its work was still running when close() stopped waiting. "
                     "Wait for the work first, or pass a longer timeout to close()",
@@ -227,7 +227,7 @@ class WorkerClosing(_BaseClosing):
 class SessionClosing(_BaseClosing):
     """Steps 3 and 4 for one session. The session's own thread closes it afterwards, even if the caller has left."""
 
-    def __init__(self, session: SessionRequest, *, caller: object, limit: float, error: BaseException | None) -> None:
+    def __init__(self, session: SessionClaim, *, caller: object, limit: float, error: BaseException | None) -> None:
         failure = error if is_failure(error, is_closing=session.is_closing) else None
         super().__init__(session, caller=caller, limit=limit, timeout=session.timeout, error=failure)
         self._session = session
@@ -323,8 +323,8 @@ class Closing(_BaseClosing):
         """Delays the exit as a waiting caller would have. After a failure, the limits of a failure apply instead."""
         process = self._process
         while not process.wait_for(process.is_closed, CLOCK_CHECK_INTERVAL):
-            working = self._working_requests()
-            is_overdue = bool(working) and all(request.is_overdue() for request in working)
+            working = self._working_claims()
+            is_overdue = bool(working) and all(claim.is_overdue() for claim in working)
             if is_overdue or is_failure(uncaught_exception(), is_closing=True):
                 return
 
@@ -394,7 +394,7 @@ def _is_draining(activity: Activity) -> bool:
 
 def _is_work_that_can_end(activity: Activity) -> bool:
     """A block that the program has entered and never left must not keep the process from exiting."""
-    if not isinstance(activity, Request) or not activity.is_working():
+    if not isinstance(activity, Claim) or not activity.is_working():
         return False
     holder = activity.holder
     if isinstance(holder, asyncio.Task):
@@ -403,11 +403,11 @@ def _is_work_that_can_end(activity: Activity) -> bool:
 
 
 def _is_in_block(activity: Activity) -> bool:
-    return isinstance(activity, Request) and activity.is_in_block()
+    return isinstance(activity, Claim) and activity.is_in_block()
 
 
 def _is_manual_lock(activity: Activity) -> bool:
-    return isinstance(activity, Request) and activity.is_held_manually()
+    return isinstance(activity, Claim) and activity.is_held_manually()
 
 
 def _is_handing_over(activity: Activity) -> bool:

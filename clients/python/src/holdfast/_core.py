@@ -1,4 +1,4 @@
-"""What the blocking and the asyncio interface share: the settings, the open requests, and the state of a held lock."""
+"""What the blocking and the asyncio interface share: the settings, the open claims, and the state of a held lock."""
 
 import itertools
 import math
@@ -14,13 +14,13 @@ from ._base.clock import Duration, now, seconds
 from ._base.json_object import Json
 from ._base.thread_cache import ThreadCache
 from ._blocks import decorated_locks
-from ._calls.request import Call
+from ._calls.request import Request
 from ._calls.routing import Router
 from ._calls.transport import Transport
 from ._closing import Closing, SessionClosing, Wait, enter_block, wait_until_closed
 from ._errors import HoldfastError, LockLost, logger
-from ._leases.claim import QueueHandler, Request
-from ._leases.session import MemberRequest, SessionRequest
+from ._leases.claim import Claim, QueueHandler
+from ._leases.session import MemberClaim, SessionClaim
 from ._leases.states import ClientState
 from ._leases.tracking.submissions import record_submissions, trace_context
 from ._process import Process
@@ -59,10 +59,10 @@ class OnceResult[T]:
     """The owner name of the client that completed the run."""
 
 
-def done_elsewhere[T](request: Request, error: HoldfastError) -> OnceResult[T]:
+def done_elsewhere[T](claim: Claim, error: HoldfastError) -> OnceResult[T]:
     """Converts the rejection of a standby to its result, and raises any other error."""
     # If the work itself raises `already_done`, the error concerns another job.
-    if request.is_taken or error.code != "already_done":
+    if claim.is_taken or error.code != "already_done":
         raise error
     return OnceResult(ran=False, result=None, owner=error.details["run"]["owner"])
 
@@ -75,26 +75,26 @@ class BaseLocker(ABC):
     def _client(self) -> BaseClient: ...
 
     @abstractmethod
-    def _new_request(self, name: str, fields: Json, wait: float) -> Request: ...
+    def _new_claim(self, name: str, fields: Json, wait: float) -> Claim: ...
 
-    def _request(self, name: str, fields: Json, wait: Duration | None, on_queued: QueueHandler | None) -> Request:
+    def _claim(self, name: str, fields: Json, wait: Duration | None, on_queued: QueueHandler | None) -> Claim:
         if not (on_queued is None or callable(on_queued)):
             raise TypeError(f"on_queued must be a function that takes the queue position, not {on_queued!r}")
-        request = self._new_request(name, fields, wait_seconds(wait))
-        request.on_queued = on_queued
-        return request
+        claim = self._new_claim(name, fields, wait_seconds(wait))
+        claim.on_queued = on_queued
+        return claim
 
-    def _multi_request(
+    def _multi_claim(
         self, names: Iterable[str], options: HoldOptions, wait: Duration | None, on_queued: QueueHandler | None
-    ) -> Request:
+    ) -> Claim:
         listed = lock_names(names)
-        return self._request(listed[0], hold_fields(options) | {"locks": listed}, wait, on_queued)
+        return self._claim(listed[0], hold_fields(options) | {"locks": listed}, wait, on_queued)
 
-    def _campaign_request(self, name: str, fields: Json, on_queued: QueueHandler | None, *, delay: float) -> Request:
-        request = self._request(name, fields, None, on_queued)
-        request.is_continuous = True
-        request.delay = delay
-        return request
+    def _campaign_claim(self, name: str, fields: Json, on_queued: QueueHandler | None, *, delay: float) -> Claim:
+        claim = self._claim(name, fields, None, on_queued)
+        claim.is_continuous = True
+        claim.delay = delay
+        return claim
 
 
 class BaseClient(BaseLocker):
@@ -180,13 +180,13 @@ class BaseClient(BaseLocker):
     def _client(self) -> BaseClient:
         return self
 
-    def _new_request(self, name: str, fields: Json, wait: float) -> Request:
-        return Request(self._process.transport, name, self._defaults() | fields, wait=wait, timeout=self._timeout)
+    def _new_claim(self, name: str, fields: Json, wait: float) -> Claim:
+        return Claim(self._process.transport, name, self._defaults() | fields, wait=wait, timeout=self._timeout)
 
-    def _session_request(self, options: SessionOptions) -> SessionRequest:
+    def _session_claim(self, options: SessionOptions) -> SessionClaim:
         fields = self._defaults() | session_fields(options)
         fields["name"] = fields.pop("owner")
-        return SessionRequest(self._process.transport, fields, timeout=self._timeout)
+        return SessionClaim(self._process.transport, fields, timeout=self._timeout)
 
     def _scheduler(self, job: str, cron: str, options: ScheduleOptions) -> Scheduler:
         plan, fields = schedule_fields(cron, options)
@@ -201,19 +201,19 @@ class BaseClient(BaseLocker):
     def _defaults(self) -> Json:
         return {"ttlMs": round(self._ttl * 1000), "owner": self._owner or self._process.default_owner}
 
-    def _start_block(self, request: Request, *, holder: object) -> None:
-        """Starts the request for a block of the given thread or task."""
+    def _start_block(self, claim: Claim, *, holder: object) -> None:
+        """Starts the claim for a block of the given thread or task."""
         process = self._process
-        request.holder = holder
-        if any(map(request.waits_for_own, process.blocks_of(holder))):
+        claim.holder = holder
+        if any(map(claim.waits_for_own, process.blocks_of(holder))):
             logger.warning(
                 "this thread or task waits for lock %r, which it already holds: either the call is nested, and locks "
                 "are not reentrant, or a concurrent request took the lock on the same thread. In a coroutine, use "
                 "AsyncClient, because Client blocks the event loop",
-                request.name,
+                claim.name,
             )
-        enter_block(request)
-        process.start(request)
+        enter_block(claim)
+        process.start(claim)
 
     def _current_lock[T](self, kind: type[T]) -> T:
         for lock in decorated_locks.get():
@@ -224,11 +224,11 @@ class BaseClient(BaseLocker):
     def _cancellation(self) -> Cancellation:
         return self._process.new_cancellation()
 
-    def _call(self, call: Call, cancellation: Cancellation) -> Json:
-        return self._process.transport.call(call, until=now() + self._timeout, cancellation=cancellation).body
+    def _call(self, request: Request, cancellation: Cancellation) -> Json:
+        return self._process.transport.call(request, until=now() + self._timeout, cancellation=cancellation).body
 
     def _reader(self, cancellation: Cancellation) -> Reader:
-        return lambda call: self._call(call, cancellation)
+        return lambda request: self._call(request, cancellation)
 
     def _closing(self, timeout: Duration | None, *, caller: object, error: BaseException | None = None) -> Closing:
         return Closing(self._process, caller=caller, limit=_closing_limit(timeout), timeout=self._timeout, error=error)
@@ -238,7 +238,7 @@ class BaseClient(BaseLocker):
 
 
 class BaseSession(BaseLocker):
-    def __init__(self, client: BaseClient, session: SessionRequest) -> None:
+    def __init__(self, client: BaseClient, session: SessionClaim) -> None:
         self._opener = client
         self._session = session
         self.id: str = session.id
@@ -259,8 +259,8 @@ class BaseSession(BaseLocker):
     def _client(self) -> BaseClient:
         return self._opener
 
-    def _new_request(self, name: str, fields: Json, wait: float) -> Request:
-        return MemberRequest(self._session, name, fields, wait=wait)
+    def _new_claim(self, name: str, fields: Json, wait: float) -> Claim:
+        return MemberClaim(self._session, name, fields, wait=wait)
 
     def _closing(
         self, timeout: Duration | None, *, caller: object, error: BaseException | None = None
@@ -280,13 +280,13 @@ def _closing_limit(timeout: Duration | None) -> float:
 
 
 class BaseLock:
-    def __init__(self, client: BaseClient, request: Request) -> None:
+    def __init__(self, client: BaseClient, claim: Claim) -> None:
         self._client = client
-        self._request = request
+        self._claim = claim
         self._revisions = itertools.count(1)
-        grant = request.grant
-        self.name: str = request.name
-        self.tokens: Mapping[str, int] = request.tokens()
+        grant = claim.grant
+        self.name: str = claim.name
+        self.tokens: Mapping[str, int] = claim.tokens()
         """The fencing token of each lock, by name. For a multi-lock, `name` and `token` are those of its first lock."""
         self.token: int = self.tokens[self.name]
         """The fencing token. Send it to the resource with every write, and every read on which one depends."""
@@ -299,23 +299,23 @@ class BaseLock:
         """Under `once` and `schedule`, the name of the run."""
         self.attempt: int | None = grant.get("attempt")
         """Under `once` and `schedule`, the number of this attempt, starting at 1."""
-        self.planned_at: datetime | None = request.planned_at
+        self.planned_at: datetime | None = claim.planned_at
         """Under `schedule`, the time for which the run was scheduled, in UTC."""
-        self.partition: Any = request.partition
+        self.partition: Any = claim.partition
         """Under `partitions`, the partition: an int if the group has a count, and a str if it has names."""
 
     def __repr__(self) -> str:
-        return f"<{type(self).__name__} {self.name!r} token={self.token} remaining={self._request.remaining():.1f}>"
+        return f"<{type(self).__name__} {self.name!r} token={self.token} remaining={self._claim.remaining():.1f}>"
 
     def check(self) -> None:
         """Raises LockLost or ClientClosed if the work must stop. It reads the clock and sends no request."""
-        self._request.add_user()
-        self._request.check()
+        self._claim.add_user()
+        self._claim.check()
 
     def remaining(self) -> float:
         """Returns how many seconds the work may continue without a renewal. Once it is 0, it stays 0."""
-        self._request.add_user()
-        return self._request.remaining()
+        self._claim.add_user()
+        return self._claim.remaining()
 
     def mark_done(self) -> None:
         """Records the run of `once` or `schedule` as done however its work ends, unless the lock is lost.
@@ -323,17 +323,17 @@ class BaseLock:
         Call it when the result is committed, so that a shutdown or a later exception does not repeat the run. The lock
         stays held. Raises LockLost or ClientClosed if it is too late. It has no effect on other locks.
         """
-        self._request.mark_done()
+        self._claim.mark_done()
 
     def _proclaim(self, value: object, cancellation: Cancellation) -> None:
         self.check()
-        metadata = with_value(self._request.fields.get("metadata"), value)
+        metadata = with_value(self._claim.fields.get("metadata"), value)
         # The revision keeps a delayed attempt from overwriting a later value.
         body = {"token": self.token, "metadata": metadata, "revision": next(self._revisions)}
-        path = f"{self._request.path}/proclaim"
-        call = Call("POST", path, body, {"token": self.token}, cluster=self._request.cluster)
+        path = f"{self._claim.path}/proclaim"
+        request = Request("POST", path, body, {"token": self.token}, cluster=self._claim.cluster)
         try:
-            self._client._call(call, cancellation)
+            self._client._call(request, cancellation)
         except LockLost as loss:
-            self._request.lose(loss)
+            self._claim.lose(loss)
             self.check()

@@ -12,7 +12,7 @@ import threading
 from ._base.clock import now
 from ._errors import ClientClosed, logger
 from ._leases.activity import Activity, open_activities
-from ._leases.claim import Request
+from ._leases.claim import Claim
 from ._leases.failure import is_failure, uncaught_exception
 from ._recipes.schedule import Scheduler
 from ._recipes.worker import close_all
@@ -48,7 +48,7 @@ def _drain(*, has_failed: bool) -> None:
 
 def _hand_over(*, has_failed: bool) -> None:
     global _exiting_thread
-    activities = [each for each in open_activities() if not isinstance(each, Request) or _can_end(each)]
+    activities = [each for each in open_activities() if not isinstance(each, Claim) or _can_end(each)]
     if not activities:
         return
     _exiting_thread = threading.current_thread()
@@ -60,24 +60,24 @@ def _hand_over(*, has_failed: bool) -> None:
     until = now() + _GRACE
     for activity in activities:
         is_cleaned_up = activity.wait_for(activity.is_cleaned_up, 0 if activity.is_overdue() else until - now())
-        if not is_cleaned_up and isinstance(activity, Request) and activity.is_taken:
+        if not is_cleaned_up and isinstance(activity, Claim) and activity.is_taken:
             logger.warning("the process exits without releasing lock %r, which expires after its TTL", activity.name)
 
 
 def _wait_for_work(activities: list[Activity]) -> None:
     for activity in activities:
         activity.begin_grace_period()
-    for request in activities:
-        if isinstance(request, Request):
-            request.wait_for(request.has_work_stopped, request.grace_until - now())
+    for claim in activities:
+        if isinstance(claim, Claim):
+            claim.wait_for(claim.has_work_stopped, claim.grace_until - now())
 
 
-def _can_end(request: Request) -> bool:
-    if request.has_caller_left() or not request.is_taken:
+def _can_end(claim: Claim) -> bool:
+    if claim.has_caller_left() or not claim.is_taken:
         return True
-    if request.holder is None:
+    if claim.holder is None:
         # Nothing says when the work under such a lock ends. A child process or a later exit hook may still rely on it.
         return False
-    if isinstance(request.holder, asyncio.Task):
-        return request.holder.get_loop().is_running()
-    return request.holder is not threading.current_thread()
+    if isinstance(claim.holder, asyncio.Task):
+        return claim.holder.get_loop().is_running()
+    return claim.holder is not threading.current_thread()

@@ -12,7 +12,7 @@ from ._calls.transport import Transport
 from ._errors import ClientClosed
 from ._exit import is_too_late
 from ._leases.activity import Activity
-from ._leases.claim import Request, held_locks
+from ._leases.claim import Claim, held_locks
 from ._leases.states import ClientState
 from ._recipes.schedule import Scheduler
 from ._recipes.worker import close_all
@@ -30,13 +30,11 @@ class Process(Waitable):
         self._mutex = threading.RLock()
         # An activity stays alive as long as its thread runs, and a cancellation as long as its call.
         self._activities: weakref.WeakSet[Activity] = weakref.WeakSet()
-        self._blocks_by_holder: weakref.WeakKeyDictionary[object, weakref.WeakSet[Request]] = (
-            weakref.WeakKeyDictionary()
-        )
+        self._blocks_by_holder: weakref.WeakKeyDictionary[object, weakref.WeakSet[Claim]] = weakref.WeakKeyDictionary()
         self._latest_schedulers: weakref.WeakValueDictionary[str, Scheduler] = weakref.WeakValueDictionary()
         self._cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
-        # The requests that were open, or left to expire, at any step of closing.
-        self._closed_requests: set[Request] = set()
+        # The claims that were open, or left to expire, at any step of closing.
+        self._closed_claims: set[Claim] = set()
 
     def activities(self) -> list[Activity]:
         with self._mutex:
@@ -47,14 +45,14 @@ class Process(Waitable):
 
     def held_locks(self) -> list[str]:
         """Returns the names of the locks that closing has not released."""
-        return held_locks(self._closed_requests.copy())
+        return held_locks(self._closed_claims.copy())
 
-    def blocks_of(self, holder: object) -> list[Request]:
-        """Returns the requests of the open blocks of a thread or task."""
+    def blocks_of(self, holder: object) -> list[Claim]:
+        """Returns the claims of the open blocks of a thread or task."""
         if holder is None:
             return []
         with self._mutex:
-            return [request for request in self._blocks_by_holder.get(holder, ()) if request.depends_on(holder)]
+            return [claim for claim in self._blocks_by_holder.get(holder, ()) if claim.depends_on(holder)]
 
     def live_scheduler(self, job: str) -> Scheduler | None:
         """Returns the scheduler of the job that has not been told to stop."""
@@ -71,7 +69,7 @@ class Process(Waitable):
             if isinstance(activity, Scheduler):
                 self._add_scheduler(activity)
             self._activities.add(activity)
-            if isinstance(activity, Request) and activity.holder is not None:
+            if isinstance(activity, Claim) and activity.holder is not None:
                 self._blocks_by_holder.setdefault(activity.holder, weakref.WeakSet()).add(activity)
         activity.start(self._threads)
 
@@ -88,8 +86,8 @@ class Process(Waitable):
         """Enters the state, unless another call of `close` is already beyond it."""
         with self._mutex:
             self.state = max(self.state, state)
-        requests = [each for each in self.activities() if isinstance(each, Request)]
-        self._closed_requests |= {each for each in requests if each.is_left_to_expire() or not each.is_cleaned_up()}
+        claims = [each for each in self.activities() if isinstance(each, Claim)]
+        self._closed_claims |= {each for each in claims if each.is_left_to_expire() or not each.is_cleaned_up()}
         self._notify()
 
     def stop(self) -> None:

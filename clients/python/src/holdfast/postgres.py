@@ -18,7 +18,7 @@ from typing import Any
 from ._base.clock import Duration, seconds
 from ._core import BaseLock
 from ._errors import GuardRequired, HoldfastError, StaleToken
-from ._leases.claim import open_requests
+from ._leases.claim import open_claims
 from ._nesting import (
     IDENTITY_COLUMN,
     POLL_SECONDS,
@@ -206,7 +206,7 @@ def _checked_fence(resource: str | None, token: int | None) -> tuple[str, int]:
 
 def _find_own_token(lock: BaseLock | None, resource: str, token: int) -> int | None:
     """Returns the resource's own, higher token if `token` is the first of a multi-lock that includes the resource."""
-    grants = [(request.name, request.tokens()) for request in open_requests() if resource in request.names]
+    grants = [(claim.name, claim.tokens()) for claim in open_claims() if resource in claim.names]
     if lock is not None and (tokens := _multi_lock_tokens(lock)):
         grants.append((lock.name, tokens))
     for first_name, tokens in grants:

@@ -11,11 +11,11 @@ import pytest
 
 from ._base.clock import now
 from ._blocking import Client
-from ._calls.request import Call
+from ._calls.request import Request
 from ._core import BaseClient
 from ._errors import LockLost
-from ._leases.claim import Request, open_requests
-from ._leases.session import MemberRequest, SessionRequest
+from ._leases.claim import Claim, open_claims
+from ._leases.session import MemberClaim, SessionClaim
 from ._settings.names import lock_path
 
 __all__ = ["holdfast_client", "holdfast_url", "lose_lock"]
@@ -64,9 +64,9 @@ def _end_test(client: BaseClient) -> None:
     """Interrupts scheduled runs, and releases forgotten locks. Either would delay the next test."""
     client._process.stop()
     for activity in client._process.activities():
-        if isinstance(activity, SessionRequest):
+        if isinstance(activity, SessionClaim):
             activity.close_with_locks()
-        elif isinstance(activity, Request) and activity.is_held_manually() and not isinstance(activity, MemberRequest):
+        elif isinstance(activity, Claim) and activity.is_held_manually() and not isinstance(activity, MemberClaim):
             activity.finish(None)
 
 
@@ -76,12 +76,14 @@ def lose_lock(holdfast_client: Client) -> Callable[[str], None]:
 
     def lose(name: str) -> None:
         tokens = {holder.token for holder in holdfast_client.inspect(name).holders}
-        requests = [each for each in open_requests() if each.tokens().get(name) in tokens]
-        if not requests:
+        claims = [each for each in open_claims() if each.tokens().get(name) in tokens]
+        if not claims:
             pytest.fail(f"this process does not hold lock {name!r} on the node at holdfast_url")
-        for request in requests:
-            request.lose(LockLost("the test broke it", {"endedBy": "broken"}))
-            call = Call("POST", f"{lock_path(name)}/break", {"token": request.tokens()[name]}, cluster=request.cluster)
-            holdfast_client._call(call, holdfast_client._cancellation())
+        for claim in claims:
+            claim.lose(LockLost("the test broke it", {"endedBy": "broken"}))
+            request = Request(
+                "POST", f"{lock_path(name)}/break", {"token": claim.tokens()[name]}, cluster=claim.cluster
+            )
+            holdfast_client._call(request, holdfast_client._cancellation())
 
     return lose

@@ -39,4 +39,4 @@ def outlast_ttl(clock, *locks):
     """Advances the clock beyond the TTL and the client's timeout, and expects a renewal at each step."""
     for _ in range(3):
         clock.advance(250)
-        until(lambda: all(lock._request.lease.deadline > holdfast.now() + 550 for lock in locks))
+        until(lambda: all(lock._claim.lease.deadline > holdfast.now() + 550 for lock in locks))

@@ -37,9 +37,9 @@ def wait_for_heartbeat(running: holdfast.Running) -> None:
     until(lambda: running._worker._session.stop_at != stop_at)
 
 
-def wait_for_background_requests(name: str) -> None:
+def wait_for_background_claims(name: str) -> None:
     """Waits until no client has anything left to do for the locks whose names start with `name`."""
-    until(lambda: not any(request.name.startswith(name) for request in holdfast._leases.claim.open_requests()))
+    until(lambda: not any(claim.name.startswith(name) for claim in holdfast._leases.claim.open_claims()))
 
 
 def wait_for_collections() -> None:

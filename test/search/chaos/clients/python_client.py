@@ -33,17 +33,17 @@ def tell(kind, **fields):
 def record_requests(send):
     """The history needs requests, not calls of `acquire`, which sends a new request if it could not use a grant."""
 
-    def call(transport, call, **options):
-        if call.path.endswith("/acquire") and call.sent == 0:
-            tell("asks", call=call.expect["requestId"], lock=call.path.split("/")[3])
-        return send(transport, call, **options)
+    def call(transport, request, **options):
+        if request.path.endswith("/acquire") and request.sent == 0:
+            tell("asks", call=request.expect["requestId"], lock=request.path.split("/")[3])
+        return send(transport, request, **options)
 
     return call
 
 
 def steps(lock, draw):
     """Yields for each step of the work, and records until when the library promises that the lock is held."""
-    tell("granted", call=lock._request.grant["requestId"], token=lock.token, until=0)
+    tell("granted", call=lock._claim.grant["requestId"], token=lock.token, until=0)
     # Sometimes hold the lock for so long that a fault will probably cause its loss.
     end = time.monotonic() + (draw.uniform(10, 20) if draw.random() < 0.3 else draw.expovariate(2.5))
     promised = 0

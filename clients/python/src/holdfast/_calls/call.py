@@ -19,7 +19,7 @@ from .._errors import HoldfastError, NameMismatch, ResponseTooLarge, Unavailable
 from .._settings.credential_reader import CredentialReader
 from .._settings.endpoints import Endpoint
 from .diagnosis import describe_error, describe_foreign, describe_mismatch
-from .request import Call, Response
+from .request import Request, Response
 from .routing import Router
 
 OWN_HEADERS = {"Holdfast-Api": "5", "User-Agent": "holdfast-python"}
@@ -41,7 +41,7 @@ _VAGUE_ERRORS = (TimeoutError, ConnectionResetError, BrokenPipeError, ssl.SSLEOF
 
 
 @dataclass
-class _Attempt:
+class Attempt:
     pool: Pool
     connection: Connection
     credentials: Mapping[str, str] = field(repr=False)
@@ -55,21 +55,23 @@ class _Attempt:
         self.set_aside.close()
 
 
-class Exchange:
+class Call:
     """The attempts of one call.
 
     A silent node may only be slow, so the first overdue attempt stays open beside the later ones, and the first
     response wins. Such a later attempt is a hedge. A call never has more than two connections.
     """
 
-    def __init__(self, router: Router, credentials: CredentialReader, call: Call, cancellation: Cancellation) -> None:
+    def __init__(
+        self, router: Router, credentials: CredentialReader, request: Request, cancellation: Cancellation
+    ) -> None:
         self._router = router
         self._credentials = credentials
-        self._call = call
+        self._request = request
         self._cancellation = cancellation
-        self._is_urgent = call.lane is not None
-        self._is_renewal = call.lane == "renew"
-        self._open: list[_Attempt] = []
+        self._is_urgent = request.lane is not None
+        self._is_renewal = request.lane == "renew"
+        self._open: list[Attempt] = []
         # The pools that the call has left because they gave it no connection in time.
         self._slow_pools: set[Pool] = set()
         # The number of timeouts at each endpoint that the call has tried.
@@ -96,7 +98,7 @@ class Exchange:
         self._timeouts.setdefault(pool.endpoint, 0)
         is_hedge = bool(self._open)
         # A hedge asks for a prompt response, or a second silent node would go unnoticed for another long poll.
-        poll = min(self._call.poll, _HEDGE_POLL) if is_hedge else self._call.poll
+        poll = min(self._request.poll, _HEDGE_POLL) if is_hedge else self._request.poll
         # A hedge takes only a connection that has worked since the overdue attempt should have had its response.
         idle_after = now() - patience if is_hedge else -math.inf
         try:
@@ -139,14 +141,14 @@ class Exchange:
 
     def settle(self, response: Response) -> bool:
         """Records a response. Returns True if it ends the call, and False if another node may respond differently."""
-        if mismatch := _name_mismatch(self._call, response.body):
-            if self._call.may_grant:
+        if mismatch := _name_mismatch(self._request, response.body):
+            if self._request.may_grant:
                 raise mismatch
             self._rule_out(response.endpoint, mismatch)
             return False
         if self._denials:
             # All denied attempts count as one rejection, or as none if another node overrules them.
-            self._call.sent -= 1
+            self._request.sent -= 1
         if _is_denial(response.body):
             self._denials[response.endpoint] = response
             self._denied_at = min(self._denied_at, time.monotonic())
@@ -173,14 +175,14 @@ class Exchange:
         return "; ".join(f"{endpoint}: {cause}" for endpoint, cause in self._causes.items())
 
     def unavailable(self) -> Unavailable:
-        detail = f"no node completed {self._call.method} {self._call.path} in time ({self.describe_causes()})"
+        detail = f"no node completed {self._request.method} {self._request.path} in time ({self.describe_causes()})"
         return Unavailable(self._code, detail)
 
     def reclaim_connections(self) -> None:
         """Leaves an attempt that has lost to its pool. Closing it would cost a slow node another handshake."""
 
         def is_healthy(reply: HttpResponse) -> bool:
-            body = _parse(reply.status, reply.content, self._call)
+            body = _parse(reply.status, reply.content, self._request)
             return body is not None and not _is_suspect(reply, body)
 
         while self._open:
@@ -237,20 +239,20 @@ class Exchange:
                 self._unreachable.add(pool.endpoint)
             raise
 
-    def _send(self, pool: Pool, connection: Connection, poll: float, patience: float) -> _Attempt:
-        call = self._call
+    def _send(self, pool: Pool, connection: Connection, poll: float, patience: float) -> Attempt:
+        request = self._request
         try:
             self._check_silence(pool, connection)
-            body = call.body(poll) if callable(call.body) else call.body
+            body = request.body(poll) if callable(request.body) else request.body
             credentials = self._credentials.headers(timeout=patience / 4 if self._is_renewal else None)
-            cluster = call.cluster or (None if call.method == "GET" else self._router.cluster)
-            attempt = _Attempt(pool, connection, credentials, cluster, sent_at=now())
+            cluster = request.cluster or (None if request.method == "GET" else self._router.cluster)
+            attempt = Attempt(pool, connection, credentials, cluster, sent_at=now())
             headers = OWN_HEADERS | credentials
             if cluster is not None:
                 headers["Holdfast-Cluster"] = cluster
             self._cancellation.check()
-            call.sent += 1
-            connection.send(call.method, call.path, headers, b"" if body is None else _encode(body))
+            request.sent += 1
+            connection.send(request.method, request.path, headers, b"" if body is None else _encode(body))
         except BaseException:
             connection.close()
             raise
@@ -266,7 +268,7 @@ class Exchange:
                 pool.avoid(connection, reserved=self._is_urgent)
             raise
 
-    def _wait(self, attempt: _Attempt, poll: float, patience: float) -> Response:
+    def _wait(self, attempt: Attempt, poll: float, patience: float) -> Response:
         due = now() + poll + patience
         while True:
             is_hedge = len(self._open) > 1
@@ -287,7 +289,7 @@ class Exchange:
             return self._receive(self._open[0], 0, patience)
         return None
 
-    def _receive(self, attempt: _Attempt, wait: float, patience: float) -> Response | None:
+    def _receive(self, attempt: Attempt, wait: float, patience: float) -> Response | None:
         """Returns None if the attempt is still open after `wait`. Raises a network error if it must be retried."""
         try:
             with self._cancellation.using(attempt.connection.socket):
@@ -297,10 +299,10 @@ class Exchange:
             raise
         return None if reply is None else self._conclude(attempt, reply)
 
-    def _conclude(self, attempt: _Attempt, reply: HttpResponse) -> Response:
+    def _conclude(self, attempt: Attempt, reply: HttpResponse) -> Response:
         """Ends an attempt that has a response. Raises a network error if the call must be retried."""
         pool = attempt.pool
-        body = _parse(reply.status, reply.content, self._call)
+        body = _parse(reply.status, reply.content, self._request)
         was_pooled = attempt.connection.was_idle or attempt.connection.was_unused
         if _is_idle_timeout(reply, body, was_pooled=was_pooled):
             self._discard(attempt, is_stale=was_pooled)
@@ -313,9 +315,9 @@ class Exchange:
                 self._recycle(attempt, reply, body={})
             else:
                 self._discard(attempt)
-            if self._call.may_be_too_large and reply.status == 200 and len(reply.content) >= CONTENT_BYTES_MAX:
+            if self._request.may_be_too_large and reply.status == 200 and len(reply.content) >= CONTENT_BYTES_MAX:
                 raise ResponseTooLarge("too_large", f"the response has more than {CONTENT_BYTES_MAX >> 20} MiB")
-            raise ValueError(describe_foreign(reply, pool.endpoint, self._call.path))
+            raise ValueError(describe_foreign(reply, pool.endpoint, self._request.path))
         try:
             cluster = self._identify_cluster(attempt, reply, body)
         except ValueError:
@@ -329,12 +331,12 @@ class Exchange:
             self._router.record_leader(reply.headers["holdfast-leader"])
         return Response(reply.status, body, attempt.sent_at, pool.endpoint, cluster, attempt.credentials)
 
-    def _identify_cluster(self, attempt: _Attempt, reply: HttpResponse, body: Json) -> str | None:
+    def _identify_cluster(self, attempt: Attempt, reply: HttpResponse, body: Json) -> str | None:
         """Returns the cluster that has responded, and tells the router. Raises ValueError if it is the wrong one."""
         cluster = reply.headers.get("holdfast-cluster")
         is_misdirected = body.get("code") == "wrong_cluster"
         if is_misdirected:
-            self._call.sent -= 1
+            self._request.sent -= 1
             # Some proxies strip the header. The ID from the body is sent back in one, so it must be plain text.
             if cluster is None and str(body.get("clusterId", "")).isalnum():
                 cluster = str(body["clusterId"])
@@ -344,7 +346,7 @@ class Exchange:
             raise ValueError(f"it belongs to cluster {cluster}, not to {attempt.cluster}")
         return cluster or attempt.cluster
 
-    def _recycle(self, attempt: _Attempt, reply: HttpResponse, body: Json) -> None:
+    def _recycle(self, attempt: Attempt, reply: HttpResponse, body: Json) -> None:
         """Returns the connection of an attempt to its pool, unless later calls should try a new one."""
         pool = attempt.pool
         connection = attempt.connection
@@ -365,7 +367,7 @@ class Exchange:
             reserved = self._is_urgent or ("validForMs" in body and not pool.has_reserve)
             pool.put_back(connection, reserved=reserved, is_renewal=self._is_renewal)
 
-    def _discard(self, attempt: _Attempt, *, is_stale: bool = False) -> None:
+    def _discard(self, attempt: Attempt, *, is_stale: bool = False) -> None:
         """Closes the connection of a failed attempt. A stale one was closed while idle, which is no fault of a node."""
         self._open.remove(attempt)
         attempt.close()
@@ -378,24 +380,24 @@ def _encode(body: Json) -> bytes:
     return json.dumps(body, ensure_ascii=False).encode(errors="backslashreplace")
 
 
-def _parse(status: int, content: bytes, call: Call) -> Json | None:
+def _parse(status: int, content: bytes, request: Request) -> Json | None:
     """Returns None if the response is not from a Holdfast node."""
-    if status == 204 and not call.expect:
+    if status == 204 and not request.expect:
         return {}
     with contextlib.suppress(ValueError, RecursionError):
         body = json.loads(content)
         if isinstance(body, dict):
             if status >= 400 and str(body.get("type")).startswith("urn:holdfast:error:") and "code" in body:
                 return body
-            if status in (200, 201, 202) and _is_expected(call, body):
+            if status in (200, 201, 202) and _is_expected(request, body):
                 return body
     return None
 
 
-def _is_expected(call: Call, body: Json) -> bool:
+def _is_expected(request: Request, body: Json) -> bool:
     """Accepts any name, because a response about another one does come from a node."""
-    name_field = call.subject[0] if call.subject else None
-    return all(key in body and (body[key] == value or key == name_field) for key, value in call.expect.items())
+    name_field = request.subject[0] if request.subject else None
+    return all(key in body and (body[key] == value or key == name_field) for key, value in request.expect.items())
 
 
 def _pause(retry_after: str) -> float:
@@ -421,10 +423,10 @@ def _is_suspect(reply: HttpResponse, body: Json) -> bool:
     return reply.status >= 500 or _is_denial(body)
 
 
-def _name_mismatch(call: Call, body: Json) -> NameMismatch | None:
-    if call.subject is None:
+def _name_mismatch(request: Request, body: Json) -> NameMismatch | None:
+    if request.subject is None:
         return None
-    kind, name = call.subject
+    kind, name = request.subject
     if body.get(kind) in (None, name):
         return None
     return NameMismatch("unreachable", describe_mismatch(kind, requested=name, received=body[kind]))

@@ -10,7 +10,7 @@ from .lanes import LaneName
 
 
 @dataclass
-class Call:
+class Request:
     method: str
     path: str
     # A function is called again for each attempt, with the duration of its long poll.

@@ -19,10 +19,10 @@ from .._connections.http import CONTENT_BYTES_MAX, NETWORK_ERRORS
 from .._connections.pool import Pool
 from .._errors import LockLost, logger, rejection
 from .._settings.credential_reader import CredentialReader
-from .call import OWN_HEADERS, Exchange
+from .call import OWN_HEADERS, Call
 from .diagnosis import suspect_path
 from .lanes import Lane
-from .request import Call, Response
+from .request import Request, Response
 from .routing import Router
 
 _RESPONSE_TIMEOUT = 2.0
@@ -40,41 +40,41 @@ class Transport:
         self._warned_at: float | None = None
         self._lanes = {lane: Lane() for lane in ("renew", "release")}
 
-    def call(self, call: Call, *, until: float, cancellation: Cancellation) -> Response:
+    def call(self, request: Request, *, until: float, cancellation: Cancellation) -> Response:
         """Returns a successful response, raises a rejection, or raises Unavailable once the time `until` has passed."""
         began = now()
         failures = 0
         with (
-            self._lanes[call.lane].entered(until, cancellation) if call.lane else contextlib.nullcontext(),
-            contextlib.closing(Exchange(self.router, self.credentials, call, cancellation)) as exchange,
+            self._lanes[request.lane].entered(until, cancellation) if request.lane else contextlib.nullcontext(),
+            contextlib.closing(Call(self.router, self.credentials, request, cancellation)) as call,
         ):
             while True:
-                pause_until = began if call.is_withdrawal and not failures else until
-                preferred = exchange.return_to_slow_pool() or (
-                    self._urgent_pool(failures) if call.lane else self._unpaused_pool(pause_until, cancellation)
+                pause_until = began if request.is_withdrawal and not failures else until
+                preferred = call.return_to_slow_pool() or (
+                    self._urgent_pool(failures) if request.lane else self._unpaused_pool(pause_until, cancellation)
                 )
-                pool = exchange.untried_instead_of(preferred) or preferred
+                pool = call.untried_instead_of(preferred) or preferred
                 rounds = failures // len(self.router.pools)
                 # One silent node must not use up all the time. Later rounds wait longer, in case all nodes are slow.
                 patience = min(_RESPONSE_TIMEOUT + min(rounds, 3), max(0.25, (until - now()) / 2))
 
-                self._check_issuer(call)
-                response = exchange.attempt(pool, patience, until=until)
-                self._check_issuer(call)
-                if response and exchange.settle(response):
-                    exchange.reclaim_connections()
-                    return self._accept(call, response)
+                self._check_issuer(request)
+                response = call.attempt(pool, patience, until=until)
+                self._check_issuer(request)
+                if response and call.settle(response):
+                    call.reclaim_connections()
+                    return self._accept(request, response)
 
                 failures += 1
                 self.router.fail_over(pool)
-                if denial := exchange.final_denial(until=until):
-                    return self._accept(call, denial)
+                if denial := call.final_denial(until=until):
+                    return self._accept(request, denial)
                 if now() >= until:
-                    raise exchange.unavailable()
+                    raise call.unavailable()
                 if now() - began > _WARN_AFTER:
-                    self._warn_of_outage(exchange.describe_causes())
+                    self._warn_of_outage(call.describe_causes())
                 if failures >= len(self.router.pools):
-                    cancellation.sleep(self._retry_delay(call, rounds, time_left=until - now()))
+                    cancellation.sleep(self._retry_delay(request, rounds, time_left=until - now()))
 
     def event_types(self, path: str, cancellation: Cancellation) -> Iterator[str]:
         """Yields the type of each server-sent event. When the stream ends, the client moves to another node."""
@@ -124,10 +124,10 @@ class Transport:
             cancellation.sleep(min(until, pool.resume_at + random.uniform(0.05, 0.5)) - moment)
             cancellation.check()
 
-    def _retry_delay(self, call: Call, rounds: int, *, time_left: float) -> float:
+    def _retry_delay(self, request: Request, rounds: int, *, time_left: float) -> float:
         # The delay stays short, because the cluster keeps the queue position of a disconnected waiter for 2 s.
         delay = backoff(rounds + 1, first=0.025, longest=0.4)
-        if call.lane:
+        if request.lane:
             # An urgent call observes a pause only as far as its deadline leaves room for more attempts.
             pause = min(self.router.current.resume_at - now(), time_left / 4)
             delay = max(delay, pause)
@@ -139,17 +139,17 @@ class Transport:
             self._warned_at = now()
             logger.warning("the cluster is unavailable, and the client keeps trying (%s)", causes)
 
-    def _check_issuer(self, call: Call) -> None:
+    def _check_issuer(self, request: Request) -> None:
         """Ends a call about a grant of a replaced cluster. In the new one, its token may belong to another holder."""
-        if self.router.has_left(call.cluster):
+        if self.router.has_left(request.cluster):
             raise LockLost("the endpoints now belong to a different cluster")
 
-    def _accept(self, call: Call, response: Response) -> Response:
+    def _accept(self, request: Request, response: Response) -> Response:
         if self._warned_at is not None:
             self._warned_at = None
             logger.info("the cluster is available again")
-        if response.body.get("code") == "not_found" and (suspicion := suspect_path(response.endpoint, call.path)):
-            detail = f"the node does not know the path {call.path}: {suspicion}"
+        if response.body.get("code") == "not_found" and (suspicion := suspect_path(response.endpoint, request.path)):
+            detail = f"the node does not know the path {request.path}: {suspicion}"
             raise rejection(response.body | {"detail": detail})
         if response.status >= 400:
             raise rejection(response.body)

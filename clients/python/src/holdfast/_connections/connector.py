@@ -83,7 +83,7 @@ class _Lookup:
             self.ended.set()
 
 
-class Dialer:
+class Connector:
     def __init__(self, endpoint: Endpoint, credentials: CredentialReader) -> None:
         self.endpoint = endpoint
         self._credentials = credentials

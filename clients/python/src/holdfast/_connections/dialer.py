@@ -63,7 +63,7 @@ class Handshake:
         return self.began_at + min(_OVERDUE_AFTER, self.patience)
 
 
-class ConnectionQueue:
+class Dialer:
     """It does no I/O, and its pool's mutex protects every change."""
 
     def __init__(self) -> None:

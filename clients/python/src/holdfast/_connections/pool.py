@@ -27,8 +27,8 @@ from .._base.thread_cache import ThreadCache, are_threads_greenlets
 from .._errors import ClientClosed
 from .._settings.credential_reader import CredentialReader
 from .._settings.endpoints import Endpoint
-from .connector import Dial, Dialer
-from .dialer import ConnectionQueue, Handshake, WaitingCall
+from .connector import Connector, Dial
+from .dialer import Dialer, Handshake, WaitingCall
 from .http import NETWORK_ERRORS, Connection, HttpResponse
 
 # Concurrent callers beyond this number must keep opening connections, each with its own TLS handshake.
@@ -154,13 +154,13 @@ class Pool:
         self.failed_at = -math.inf
         # The endpoint has asked the client to send less, so only urgent calls use it before this time.
         self.resume_at = -math.inf
-        self._dialer = Dialer(endpoint, credentials)
+        self._connector = Connector(endpoint, credentials)
         self._threads = threads
         self._mutex = threading.RLock()
         self._outer_mutex = threading.RLock()
         self._mutex_condition = threading.Condition(self._mutex)
-        self._urgent_queue = ConnectionQueue()
-        self._ordinary_queue = ConnectionQueue()
+        self._urgent_dialer = Dialer()
+        self._ordinary_dialer = Dialer()
         self._idle = _IdleConnections(lasting=_LASTING_CONNECTIONS)
         # These have no timeout, because the next renewals may be hours away and must not depend on new connections.
         self._reserved = _IdleConnections(lasting=_IDLE_CONNECTIONS_MAX)
@@ -197,52 +197,52 @@ class Pool:
     @contextlib.contextmanager
     def queued(self, call: WaitingCall) -> Iterator[None]:
         """Keeps the call in its queue, so that it can `wait`."""
-        queue = self._queue_of(call)
+        dialer = self._dialer_of(call)
         try:
             with self._turn(overtakes=call.is_renewal), self._mutex:
                 call.result = self.take_idle(reserved=call.is_urgent, idle_after=call.arrived_at)
                 if call.result is None:
-                    queue.add(call)
+                    dialer.add(call)
             yield
         finally:
             if not call.has_taken_result:
                 self._withdraw(call)
             if call.dial is not None:
-                self._leave_to_thread(queue, call.dial)
+                self._leave_to_thread(dialer, call.dial)
 
     def wait(self, call: WaitingCall, cancellation: Cancellation, timeout: float = math.inf) -> Connection | None:
         """Returns None if the call must wait again. Raises TimeoutError, or the error of a handshake.
 
         It usually takes no mutex. A thread that gets one keeps it while it waits for the GIL, and stalls the others.
         """
-        queue = self._queue_of(call)
+        dialer = self._dialer_of(call)
         call.woken.clear()
-        if call.is_renewal and call.result is None and not self._dialer.has_blocking_handshake:
-            self._dial_for(call, cancellation, min(timeout, _DIAL_TURN, queue.next_check(call)))
+        if call.is_renewal and call.result is None and not self._connector.has_blocking_handshake:
+            self._dial_for(call, cancellation, min(timeout, _DIAL_TURN, dialer.next_check(call)))
         if call.result is None:
-            if queue.needs_attention():
-                self._start_handshakes(queue)
+            if dialer.needs_attention():
+                self._start_handshakes(dialer)
             if call.dial is None:
-                cancellation.wait(call.woken, min(timeout, queue.next_check(call)))
+                cancellation.wait(call.woken, min(timeout, dialer.next_check(call)))
         result = call.result
         call.has_taken_result = result is not None
         if isinstance(result, Exception):
             # Many calls share this error, and would all extend its traceback.
             raise result.with_traceback(None)
-        if result is None and now() >= queue.deadline_of(call):
+        if result is None and now() >= dialer.deadline_of(call):
             raise TimeoutError("timed out")
         return result
 
     def _withdraw(self, call: WaitingCall) -> None:
-        queue = self._queue_of(call)
+        dialer = self._dialer_of(call)
         with self._turn(overtakes=call.is_renewal), self._mutex:
-            if call in queue.calls:
-                queue.remove(call)
+            if call in dialer.calls:
+                dialer.remove(call)
             elif isinstance(call.result, Connection):
                 self._pass_on(call.result, reserved=call.is_urgent and call.result.was_idle)
 
-    def _queue_of(self, call: WaitingCall) -> ConnectionQueue:
-        return self._urgent_queue if call.is_urgent else self._ordinary_queue
+    def _dialer_of(self, call: WaitingCall) -> Dialer:
+        return self._urgent_dialer if call.is_urgent else self._ordinary_dialer
 
     def _turn(self, *, overtakes: bool) -> contextlib.AbstractContextManager[object]:
         """Lets other calls wait for the pool's mutex only one at a time, so that renewals overtake them.
@@ -273,9 +273,9 @@ class Pool:
 
         The call's patience does not end this, because a node that keeps responding is not the cause of a delay.
         """
-        queue = self._queue_of(call)
-        if call.dial is None and queue.needs_attention() and (handshake := self._next_handshake(queue)):
-            call.dial = self._dialer.dial(handshake, is_renewal=True)
+        dialer = self._dialer_of(call)
+        if call.dial is None and dialer.needs_attention() and (handshake := self._next_handshake(dialer)):
+            call.dial = self._connector.dial(handshake, is_renewal=True)
         if (dial := call.dial) is None:
             return
         cancellation.check()
@@ -283,62 +283,62 @@ class Pool:
             cancellation.check()
         if dial.result is not None:
             call.dial = None
-            self._conclude(queue, dial, owner=call)
+            self._conclude(dialer, dial, owner=call)
 
-    def _leave_to_thread(self, queue: ConnectionQueue, dial: Dial) -> None:
+    def _leave_to_thread(self, dialer: Dialer, dial: Dial) -> None:
         """Lets a handshake finish without its call, so that a later attempt can use the connection."""
-        if not self._is_inherited() and not self._start_thread(queue, dial):
-            self._conclude(queue, dial)
+        if not self._is_inherited() and not self._start_thread(dialer, dial):
+            self._conclude(dialer, dial)
 
-    def _start_handshakes(self, queue: ConnectionQueue) -> None:
-        while handshake := self._next_handshake(queue):
-            dial = self._dialer.dial(handshake)
-            if not self._start_thread(queue, dial):
-                self._finish(queue, dial, timeout=handshake.patience)
+    def _start_handshakes(self, dialer: Dialer) -> None:
+        while handshake := self._next_handshake(dialer):
+            dial = self._connector.dial(handshake)
+            if not self._start_thread(dialer, dial):
+                self._finish(dialer, dial, timeout=handshake.patience)
                 return
 
-    def _next_handshake(self, queue: ConnectionQueue) -> Handshake | None:
-        with self._turn(overtakes=queue is self._urgent_queue), self._mutex:
-            for overdue in queue.drop_overdue():
-                self._dialer.avoid(overdue.address)
-            return queue.begin_handshake()
+    def _next_handshake(self, dialer: Dialer) -> Handshake | None:
+        with self._turn(overtakes=dialer is self._urgent_dialer), self._mutex:
+            for overdue in dialer.drop_overdue():
+                self._connector.avoid(overdue.address)
+            return dialer.begin_handshake()
 
-    def _start_thread(self, queue: ConnectionQueue, dial: Dial) -> bool:
+    def _start_thread(self, dialer: Dialer, dial: Dial) -> bool:
         """Returns False if the process has run out of threads, or is exiting."""
         try:
-            self._threads.run(functools.partial(self._serve, queue, dial), name=f"holdfast {self.endpoint}")
+            self._threads.run(functools.partial(self._serve, dialer, dial), name=f"holdfast {self.endpoint}")
         except RuntimeError:
             return False
         return True
 
-    def _serve(self, queue: ConnectionQueue, dial: Dial) -> None:
+    def _serve(self, dialer: Dialer, dial: Dial) -> None:
         is_long = self._long_handshakes.acquire(blocking=False)
-        self._finish(queue, dial, timeout=_LONG_HANDSHAKE_TIMEOUT if is_long else _HANDSHAKE_TIMEOUT)
+        self._finish(dialer, dial, timeout=_LONG_HANDSHAKE_TIMEOUT if is_long else _HANDSHAKE_TIMEOUT)
         if is_long:
             self._long_handshakes.release()
         if not self._is_inherited():
-            self._start_handshakes(queue)
+            self._start_handshakes(dialer)
 
-    def _finish(self, queue: ConnectionQueue, dial: Dial, *, timeout: float) -> None:
+    def _finish(self, dialer: Dialer, dial: Dial, *, timeout: float) -> None:
         until = time.monotonic() + timeout
         while dial.step(max(until - time.monotonic(), _DIAL_TURN)):
             pass
-        self._conclude(queue, dial)
+        self._conclude(dialer, dial)
 
-    def _conclude(self, queue: ConnectionQueue, dial: Dial, *, owner: WaitingCall | None = None) -> None:
+    def _conclude(self, dialer: Dialer, dial: Dial, *, owner: WaitingCall | None = None) -> None:
         """Ends a dial, and passes on its connection or its error."""
         handshake = dial.handshake
         result = dial.end()
-        with self._turn(overtakes=queue is self._urgent_queue), self._mutex:
-            queue.end_handshake(handshake, has_succeeded=isinstance(result, Connection))
+        with self._turn(overtakes=dialer is self._urgent_dialer), self._mutex:
+            dialer.end_handshake(handshake, has_succeeded=isinstance(result, Connection))
             if isinstance(result, Exception):
-                self._dialer.avoid(handshake.address)
+                self._connector.avoid(handshake.address)
                 # A hung handshake may be older than any of the calls.
                 has_hung = isinstance(result, TimeoutError) and now() >= handshake.due_at
                 if not has_hung:
-                    queue.fail_calls(result)
-            elif owner in queue.calls:
-                queue.offer(result, to=owner)
+                    dialer.fail_calls(result)
+            elif owner in dialer.calls:
+                dialer.offer(result, to=owner)
             else:
                 self._pass_on(result, reserved=False)
 
@@ -357,12 +357,12 @@ class Pool:
         """Skips the ordinary queue. A waiter that had to join it could return too late to keep its queue position."""
         connection.was_idle = True
         with self._turn(overtakes=False), self._mutex:
-            if not self._urgent_queue.offer(connection):
+            if not self._urgent_dialer.offer(connection):
                 self._idle.put(connection)
 
     def set_aside(self, connection: Connection, *, reserved: bool) -> SetAside:
         """Steers later calls away from the node behind a connection. The caller must restore or close the result."""
-        self._dialer.avoid(connection.address)
+        self._connector.avoid(connection.address)
         idle = (*self._idle.take_all(), *self._unused.take_all())
         if reserved:
             return SetAside(idle, tuple(self._reserved.take_all()))
@@ -407,7 +407,7 @@ class Pool:
 
     def _pass_on(self, connection: Connection, *, reserved: bool, is_last_choice: bool = False) -> None:
         with self._mutex:
-            if self._urgent_queue.offer(connection) or (not reserved and self._ordinary_queue.offer(connection)):
+            if self._urgent_dialer.offer(connection) or (not reserved and self._ordinary_dialer.offer(connection)):
                 return
             if connection.was_idle:
                 stack = self._reserved if reserved else self._idle

@@ -1,4 +1,4 @@
-"""What requests and workers share: a thread that makes their calls, and a state that other threads can wait for.
+"""What claims and workers share: a thread that makes their calls, and a state that other threads can wait for.
 
 The application only changes that state and waits for it. So Ctrl-C, a canceled task and a blocked event loop cannot
 interrupt the protocol.
@@ -22,7 +22,7 @@ _running: set[Activity] = set()
 
 
 def open_activities() -> list[Activity]:
-    """Returns the requests and workers of all clients in this process that are not cleaned up."""
+    """Returns the claims and workers of all clients in this process that are not cleaned up."""
     running = _running.copy()
     parts = {part for activity in running for part in activity.parts()}
     return [activity for activity in running | parts if not activity.is_cleaned_up()]

@@ -1,6 +1,7 @@
-"""One request for a lock, from its first attempt to its release. Both interfaces are built on this class.
+"""A claim is the life of one lock in a client, from its first attempt to its release.
 
-A request is the state that the caller shares with the thread that runs `protocol`. `states` has their lifecycles.
+It is the state that the caller, in either interface, shares with the thread that runs `protocol`. `states` has their
+lifecycles.
 
     caller:  start()            take()  ...the work...  finish()            conclude()
     thread:  acquire, confirm   renew, renew, ...       release or withdraw
@@ -60,25 +61,25 @@ type QueueHandler = Callable[[QueuePosition], object]
 
 
 @contextlib.contextmanager
-def logging_handler_failure(request: Request) -> Iterator[None]:
+def logging_handler_failure(claim: Claim) -> Iterator[None]:
     """Keeps an exception of `on_queued` from ending the wait."""
     try:
         yield
     except Exception:
-        logger.exception("on_queued failed for %s", request.subject)
+        logger.exception("on_queued failed for %s", claim.subject)
 
 
-def open_requests() -> list[Request]:
-    """Returns the requests of all clients in this process that are not cleaned up."""
-    return [activity for activity in open_activities() if isinstance(activity, Request)]
+def open_claims() -> list[Claim]:
+    """Returns the claims of all clients in this process that are not cleaned up."""
+    return [activity for activity in open_activities() if isinstance(activity, Claim)]
 
 
-def held_locks(requests: Iterable[Request]) -> list[str]:
-    """Returns the names of the locks that the requests may still hold, in order."""
-    return sorted({name for request in requests if request.may_be_held() for name in request.names})
+def held_locks(claims: Iterable[Claim]) -> list[str]:
+    """Returns the names of the locks that the claims may still hold, in order."""
+    return sorted({name for claim in claims if claim.may_be_held() for name in claim.names})
 
 
-class Request(Activity):
+class Claim(Activity):
     # What a worker requested the lock for.
     partition: int | str | None = None
     planned_at: datetime | None = None
@@ -166,12 +167,12 @@ class Request(Activity):
     # The caller acquires the lock.
 
     def start(self, threads: ThreadCache) -> None:
-        # The request may have been created before a fork.
+        # The claim may have been created before a fork.
         self.check()
         super().start(threads)
 
-    def waits_for_own(self, other: Request) -> bool:
-        """Whether this conflicts with the request of an enclosing block. Locks are not reentrant."""
+    def waits_for_own(self, other: Claim) -> bool:
+        """Whether this conflicts with the claim of an enclosing block. Locks are not reentrant."""
         if set(self.names).isdisjoint(other.names):
             return False
         is_either_exclusive = any(each.fields.keys().isdisjoint({"mode", "limit"}) for each in (self, other))

@@ -1,6 +1,6 @@
-"""The calls of one request: it acquires the lock, renews it, and then releases it or withdraws.
+"""The calls of one claim: it acquires the lock, renews it, and then releases it or withdraws.
 
-All of this runs on the request's thread, and `renewal` has the steps that a session shares.
+All of this runs on the claim's thread, and `renewal` has the steps that a session shares.
 `docs/guides/writing-a-client.md` explains the rules.
 """
 
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from .._base.clock import now
 from .._base.json_object import Json
 from .._calls.lanes import LaneName
-from .._calls.request import Call, Response
+from .._calls.request import Request, Response
 from .._errors import HoldfastError, LockBusy, LockLost, logger
 from .._settings.names import lock_path
 from .activity import background_interval
@@ -24,7 +24,7 @@ from .states import ProtocolState
 from .tracking.idle_threads import IdleTimer
 
 if TYPE_CHECKING:
-    from .claim import Request
+    from .claim import Claim
 
 # The duration of one long poll. It is short, so that a waiter notices a silent node before it loses its queue position.
 _POLL = 3.0
@@ -39,34 +39,34 @@ def tokens_in(grant: Json) -> dict[str, int]:
 
 
 class LockProtocol(LeaseProtocol):
-    def __init__(self, request: Request) -> None:
-        super().__init__(request)
-        self._name = request.name
+    def __init__(self, claim: Claim) -> None:
+        super().__init__(claim)
+        self._name = claim.name
         self._id = ""
         # Whether the cluster may have queued or granted a request with that ID.
         self._may_exist = False
         self._idle_timer = IdleTimer()
 
     def run(self) -> None:
-        request = self._request
+        claim = self._claim
         try:
             with self._recording_failure():
                 self._acquire()
                 self._keep_alive()
-                if request.is_taken:
+                if claim.is_taken:
                     self._hand_over()
-            if request.is_taken and request.failure is not None:
-                logger.warning("lock %r was not released, and expires after its TTL: %s", self._name, request.failure)
+            if claim.is_taken and claim.failure is not None:
+                logger.warning("lock %r was not released, and expires after its TTL: %s", self._name, claim.failure)
         finally:
-            if not request.is_taken:
-                request.advance(ProtocolState.WITHDRAWING)
+            if not claim.is_taken:
+                claim.advance(ProtocolState.WITHDRAWING)
                 self._withdraw()
 
     # Acquiring.
 
     def _acquire(self) -> None:
-        wait_until = now() + self._request.wait
-        until = wait_until + self._request.timeout
+        wait_until = now() + self._claim.wait
+        until = wait_until + self._claim.timeout
         while True:
             self._id = secrets.token_hex(16)
             try:
@@ -80,44 +80,44 @@ class LockProtocol(LeaseProtocol):
             self._withdraw()
 
     def _acquire_path(self) -> str:
-        return f"{self._request.path}/acquire"
+        return f"{self._claim.path}/acquire"
 
     def _poll(self, wait_until: float, until: float) -> Response:
         """Repeats the acquire until it is granted. The request ID keeps its queue position, at any node."""
-        request = self._request
+        claim = self._claim
 
         def body(poll: float) -> Json:
             # A wait that is over asks for 1 ms, because 0 would turn the retry into a try-lock.
-            wait_ms = 0 if request.wait == 0 else max(1, math.ceil(min(wait_until - now(), _WAIT_MAX) * 1000))
-            return request.fields | {"requestId": self._id, "waitMs": wait_ms, "pollMs": math.ceil(poll * 1000)}
+            wait_ms = 0 if claim.wait == 0 else max(1, math.ceil(min(wait_until - now(), _WAIT_MAX) * 1000))
+            return claim.fields | {"requestId": self._id, "waitMs": wait_ms, "pollMs": math.ceil(poll * 1000)}
 
-        call = Call("POST", self._acquire_path(), body, {"requestId": self._id}, may_grant=True, poll=_FIRST_POLL)
+        request = Request("POST", self._acquire_path(), body, {"requestId": self._id}, may_grant=True, poll=_FIRST_POLL)
         # The names of a multi-lock are in the body, which no gateway changes.
-        if "locks" not in request.fields:
-            call.subject = ("lock", self._name)
-        if request.on_queued is not None:
-            call.poll = 0
+        if "locks" not in claim.fields:
+            request.subject = ("lock", self._name)
+        if claim.on_queued is not None:
+            request.poll = 0
         completed_polls = 0
         try:
-            while (response := self._call(call, until)).status == 202:
+            while (response := self._call(request, until)).status == 202:
                 completed_polls += 1
-                request.record_position(response.body)
+                claim.record_position(response.body)
                 # Cluster time stops during an outage, so the cluster may consider the wait far from over.
                 if now() > wait_until + 1:
-                    raise LockBusy("wait_timeout", f"lock {self._name!r} was not free within {request.wait:g} seconds")
-                if call.poll > 0:
+                    raise LockBusy("wait_timeout", f"lock {self._name!r} was not free within {claim.wait:g} seconds")
+                if request.poll > 0:
                     # A node that is shutting down ends a poll early.
-                    request.work_calls.sleep(response.sent_at + 0.1 - now())
+                    claim.work_calls.sleep(response.sent_at + 0.1 - now())
                 # The poll outlasts a short wait, so that the node ends it with a rejection.
-                call.poll = min(_POLL, request.wait + 0.25)
+                request.poll = min(_POLL, claim.wait + 0.25)
         except BaseException as error:
             # A rejection settles only the attempt that it responds to.
             was_rejected = isinstance(error, HoldfastError) and "status" in error.details
-            self._may_exist = call.sent > (1 if was_rejected else 0)
+            self._may_exist = request.sent > (1 if was_rejected else 0)
             if was_rejected and isinstance(error, LockBusy) and error.code == "wait_timeout":
-                request.is_wait_settled = call.sent == completed_polls + 1
+                claim.is_wait_settled = request.sent == completed_polls + 1
                 # The node knows only what was left of the wait in the last attempt.
-                detail = f"{error.detail}, after a wait of {request.wait:g} seconds"
+                detail = f"{error.detail}, after a wait of {claim.wait:g} seconds"
                 raise LockBusy(error.code, detail, error.details) from None
             raise
         self._may_exist = True
@@ -126,17 +126,17 @@ class LockProtocol(LeaseProtocol):
     def _accept(self, response: Response, until: float) -> None:
         """Makes a grant ready to use, and offers it to the caller."""
         grant = response.body
-        self._request.cluster = response.cluster
+        self._claim.cluster = response.cluster
         self._lease.hold_limit = response.sent_at + grant.get("maxValidForMs", math.inf) / 1000
         if grant.get("mustConfirm"):
-            self._call(self._token_call("confirm", grant), until)
+            self._call(self._token_request("confirm", grant), until)
         self._begin_lease(response, until)
         self._offer(grant)
 
     def _offer(self, grant: Json) -> None:
         logger.debug("acquired lock %r with token %d", self._name, tokens_in(grant)[self._name])
-        self._request.grant = grant
-        self._request.advance(ProtocolState.HOLDING)
+        self._claim.grant = grant
+        self._claim.advance(ProtocolState.HOLDING)
 
     def _withdraw(self) -> None:
         """Cancels a request that may be queued, granted or still in flight. Otherwise it could block the lock."""
@@ -144,97 +144,97 @@ class LockProtocol(LeaseProtocol):
             return
         self._may_exist = False
         try:
-            self._call_to_completion(self._withdrawal_call())
+            self._call_to_completion(self._withdrawal_request())
         except HoldfastError as error:
             logger.warning("the request for lock %r was not withdrawn, and expires by itself: %s", self._name, error)
 
-    def _withdrawal_call(self) -> Call:
-        return Call("DELETE", f"{self._request.path}/requests/{self._id}", is_withdrawal=True)
+    def _withdrawal_request(self) -> Request:
+        return Request("DELETE", f"{self._claim.path}/requests/{self._id}", is_withdrawal=True)
 
     # Holding.
 
     def _keep_for_own_work(self) -> bool:
         """Renews the lease if that is due, and a canceled block's own work is busy. Returns whether it is valid."""
-        request = self._request
-        if request.own_work.is_running() and request.detect_loss() is None:
-            is_idle = self._idle_timer.measure(request.own_work.unfinished()) >= self._lease.ttl / 2
+        claim = self._claim
+        if claim.own_work.is_running() and claim.detect_loss() is None:
+            is_idle = self._idle_timer.measure(claim.own_work.unfinished()) >= self._lease.ttl / 2
             if not is_idle and now() >= self._renew_at:
                 self._try_to_renew()
         return now() < self._lease.deadline
 
     def _renew(self, grant: Json, until: float) -> Response:
-        return self._call(self._token_call("renew", grant), until)
+        return self._call(self._token_request("renew", grant), until)
 
     # Releasing.
 
     def _hand_over(self) -> None:
         """Releases whatever is left of the grant, once its work has ended."""
-        request = self._request
-        if (loss := request.loss) is not None:
-            if request.is_abandoned:
+        claim = self._claim
+        if (loss := claim.loss) is not None:
+            if claim.is_abandoned:
                 return
             logger.warning("%s", loss.detail)
-            if loss.ended_by not in (None, "revoked") and len(request.names) == 1:
+            if loss.ended_by not in (None, "revoked") and len(claim.names) == 1:
                 return
             # A revoked lock stays held until its deadline, and passes on earlier if the work stops before that.
-            if loss.ended_by is None or not request.wait_for(request.has_caller_left, self._lease.deadline - now()):
+            if loss.ended_by is None or not claim.wait_for(claim.has_caller_left, self._lease.deadline - now()):
                 self._release_lost()
                 return
-        if self._outlast_leftover(self._keep_for_own_work) and not request.is_abandoned:
+        if self._outlast_leftover(self._keep_for_own_work) and not claim.is_abandoned:
             self._release()
 
     def _outlast_leftover(self, may_continue: Callable[[], bool]) -> bool:
         """Waits for the work that has outlived the block. Returns False if it has not ended in time."""
-        if self._request.leftover.wait(self._name, may_continue):
+        if self._claim.leftover.wait(self._name, may_continue):
             return True
         logger.warning("lock %r was left to expire, because a thread may still work under it", self._name)
         return False
 
     def _release(self) -> None:
-        request = self._request
-        request.advance(ProtocolState.RELEASING)
-        call = self._release_call()
+        claim = self._claim
+        claim.advance(ProtocolState.RELEASING)
+        request = self._release_request()
         try:
-            body = self._send_release(call).body
+            body = self._send_release(request).body
             if stale := body.get("stale"):
                 raise LockLost("it had already ended", stale[0])
         except LockLost as loss:
-            request.failure = None
-            request.is_released = True
+            claim.failure = None
+            claim.is_released = True
             # A lease that ran out while its release was on the way has protected all the work.
             has_run_out = now() >= self._lease.deadline and loss.ended_by in ("expired", "max_hold", None)
-            if request.is_run or not has_run_out:
-                request.lose(loss)
+            if claim.is_run or not has_run_out:
+                claim.lose(loss)
             return
-        request.failure = None
-        request.is_released = True
-        releases = body["released"] if "locks" in request.grant else [body]
-        if any(each.get("repeated") for each in releases) and call.sent == 1:
-            request.lose(LockLost("another client released it", {"endedBy": "released"}))
+        claim.failure = None
+        claim.is_released = True
+        releases = body["released"] if "locks" in claim.grant else [body]
+        if any(each.get("repeated") for each in releases) and request.sent == 1:
+            claim.lose(LockLost("another client released it", {"endedBy": "released"}))
         logger.debug("released lock %r", self._name)
 
     def _release_lost(self) -> None:
         """Releases a grant that may still exist, once its work has returned. The caller does not wait for this."""
-        request = self._request
-        request.advance(ProtocolState.RELEASING_LOST)
+        claim = self._claim
+        claim.advance(ProtocolState.RELEASING_LOST)
         until = now() + LOST_WORK_WAIT
-        while not request.has_caller_left():
-            if request.handover_calls.is_canceled or now() >= until:
+        while not claim.has_caller_left():
+            if claim.handover_calls.is_canceled or now() >= until:
                 return
-            request.work_calls.sleep(background_interval())
-        if self._outlast_leftover(lambda: now() < until) and not request.is_abandoned:
+            claim.work_calls.sleep(background_interval())
+        if self._outlast_leftover(lambda: now() < until) and not claim.is_abandoned:
             self._send_lost_release()
 
-    def _release_call(self) -> Call:
-        return self._token_call("release", self._request.grant, self._request.outcome)
+    def _release_request(self) -> Request:
+        return self._token_request("release", self._claim.grant, self._claim.outcome)
 
     # Sending calls.
 
-    def _token_call(self, action: str, grant: Json, fields: Json | None = None) -> Call:
+    def _token_request(self, action: str, grant: Json, fields: Json | None = None) -> Request:
         path = f"{lock_path(grant['lock'])}/{action}"
         token = {"token": grant["token"]}
         lane: LaneName = "release" if action == "release" else "renew"
-        return Call("POST", path, token | (fields or {}), token, cluster=self._request.cluster, lane=lane)
+        return Request("POST", path, token | (fields or {}), token, cluster=self._claim.cluster, lane=lane)
 
 
 class MultiLockProtocol(LockProtocol):
@@ -249,7 +249,7 @@ class MultiLockProtocol(LockProtocol):
 
         def renew(one: Json) -> None:
             try:
-                results.put(self._call(self._token_call("renew", one), until))
+                results.put(self._call(self._token_request("renew", one), until))
             except LockLost as loss:
                 results.put(LockLost(loss.detail, {"lock": one["lock"]} | loss.details))
             except BaseException as error:
@@ -269,6 +269,6 @@ class MultiLockProtocol(LockProtocol):
             responses.append(result)
         return min(responses, key=deadline_in)
 
-    def _release_call(self) -> Call:
-        locks = [{"lock": name, "token": token} for name, token in self._request.tokens().items()]
-        return Call("POST", "/v1/locks/release", {"locks": locks}, cluster=self._request.cluster, lane="release")
+    def _release_request(self) -> Request:
+        locks = [{"lock": name, "token": token} for name, token in self._claim.tokens().items()]
+        return Request("POST", "/v1/locks/release", {"locks": locks}, cluster=self._claim.cluster, lane="release")

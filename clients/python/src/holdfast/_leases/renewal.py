@@ -1,4 +1,4 @@
-"""Renews and releases a lease, whether it is that of a lock or a session. All of this runs on the request's thread."""
+"""Renews and releases a lease, whether it is that of a lock or a session. All of this runs on the claim's thread."""
 
 import contextlib
 import math
@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 
 from .._base.clock import backoff, now
 from .._base.json_object import Json
-from .._calls.request import Call, Response
+from .._calls.request import Request, Response
 from .._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger
 from .activity import background_interval
 from .lease import deadline_in
 from .states import ProtocolState
 
 if TYPE_CHECKING:
-    from .claim import Request
+    from .claim import Claim
 
 # Leases do not run during an outage, so a grant can outlast its deadline. These limit how long the client waits for the
 # work under a lost lock, how long closing waits for that lock's release, and how long a release is retried.
@@ -25,10 +25,10 @@ _RELEASE_RETRY = 3600.0
 
 
 class LeaseProtocol(ABC):
-    def __init__(self, request: Request) -> None:
-        self._request = request
-        self._lease = request.lease
-        self._transport = request.transport
+    def __init__(self, claim: Claim) -> None:
+        self._claim = claim
+        self._lease = claim.lease
+        self._transport = claim.transport
         self._renew_at = math.inf
         self._renewal_failures = 0
 
@@ -37,7 +37,7 @@ class LeaseProtocol(ABC):
         """Sends one renewal, and retries it until the time `until`. Raises LockLost if the lease has ended."""
 
     @abstractmethod
-    def _release_call(self) -> Call:
+    def _release_request(self) -> Request:
         """Returns the call that ends the lease."""
 
     @contextlib.contextmanager
@@ -46,10 +46,10 @@ class LeaseProtocol(ABC):
         try:
             yield
         except Exception as error:
-            self._request.failure = error
+            self._claim.failure = error
         except BaseException:
             # gevent can raise KeyboardInterrupt in any thread. The caller must not continue as if it had the lease.
-            self._request.lose(LockLost("the client's thread was interrupted"))
+            self._claim.lose(LockLost("the client's thread was interrupted"))
             raise
 
     # Renewing.
@@ -60,24 +60,24 @@ class LeaseProtocol(ABC):
         if now() >= self._renew_at:
             self._extend(self._renew(response.body, until))
         if now() >= self._lease.stop_at:
-            raise LockLost(f"the grant of {self._request.subject} arrived so late that it may have expired")
+            raise LockLost(f"the grant of {self._claim.subject} arrived so late that it may have expired")
 
     def _keep_alive(self) -> None:
         """Renews the lease until the caller has left or the lease is lost."""
-        request = self._request
-        while not request.has_caller_left() and request.detect_loss() is None:
+        claim = self._claim
+        while not claim.has_caller_left() and claim.detect_loss() is None:
             if now() >= self._renew_at or self._transport.router.claim_refresh():
                 self._try_to_renew()
             else:
-                interval = min(background_interval(), request.remaining() or math.inf)
-                request.work_calls.sleep(min(self._renew_at - now(), interval))
+                interval = min(background_interval(), claim.remaining() or math.inf)
+                claim.work_calls.sleep(min(self._renew_at - now(), interval))
 
     def _try_to_renew(self) -> None:
         try:
-            self._extend(self._renew(self._request.grant, self._lease.stop_at))
+            self._extend(self._renew(self._claim.grant, self._lease.stop_at))
             self._renewal_failures = 0
         except LockLost as loss:
-            self._request.lose(loss)
+            self._claim.lose(loss)
         except ClientClosed:
             # The caller has left, or a closing client has given up on its work.
             pass
@@ -87,57 +87,57 @@ class LeaseProtocol(ABC):
             self._lease.renewal_failure = str(error)
             self._renew_at = now() + backoff(self._renewal_failures, first=0.1, longest=1)
             if self._renewal_failures == 1:
-                logger.warning("could not renew %s: %s", self._request.subject, error)
+                logger.warning("could not renew %s: %s", self._claim.subject, error)
 
     def _extend(self, response: Response) -> None:
-        self._request.extend(deadline_in(response))
+        self._claim.extend(deadline_in(response))
         # Near the maximum hold time a renewal no longer moves the deadline, and the next one would be due at once.
         ttl = self._lease.ttl
         self._renew_at = max(self._lease.deadline - ttl * 2 / 3, response.sent_at + ttl / 6)
 
     # Releasing.
 
-    def _send_release(self, call: Call) -> Response:
+    def _send_release(self, request: Request) -> Response:
         """Sends the release. After the client's timeout, it tells the caller of the failure and keeps trying."""
-        request = self._request
+        claim = self._claim
         try:
-            return self._call_to_completion(call)
+            return self._call_to_completion(request)
         except Unavailable as error:
             # Without a known cluster, the token of a late release could belong to a holder in a rebuilt one.
-            until = self._lease.deadline if request.cluster is None else now() + _RELEASE_RETRY
+            until = self._lease.deadline if claim.cluster is None else now() + _RELEASE_RETRY
             if now() >= until:
                 raise
-            logger.warning("%s was not released, and the client keeps trying: %s", request.subject, error)
-            request.failure = error
-            request.advance(ProtocolState.RETRYING_RELEASE)
+            logger.warning("%s was not released, and the client keeps trying: %s", claim.subject, error)
+            claim.failure = error
+            claim.advance(ProtocolState.RETRYING_RELEASE)
             try:
-                return self._transport.call(call, until=until, cancellation=request.handover_calls)
+                return self._transport.call(request, until=until, cancellation=claim.handover_calls)
             except ClientClosed:
                 raise error from None
 
     def _send_lost_release(self) -> None:
         """Releases a lost lease, which may still exist. Nothing waits for the retries."""
-        request = self._request
+        claim = self._claim
         for duration in _LOST_RELEASE_GRACE, _RELEASE_RETRY:
             try:
-                self._transport.call(self._release_call(), until=now() + duration, cancellation=request.handover_calls)
-                request.is_released = True
+                self._transport.call(self._release_request(), until=now() + duration, cancellation=claim.handover_calls)
+                claim.is_released = True
                 return
             except HoldfastError as error:
-                logger.debug("the lost %s was not released: %s", request.subject, error)
+                logger.debug("the lost %s was not released: %s", claim.subject, error)
                 if not isinstance(error, Unavailable):
                     return
-            request.advance(ProtocolState.RETRYING_LOST)
+            claim.advance(ProtocolState.RETRYING_LOST)
 
     # Sending calls.
 
-    def _call(self, call: Call, until: float) -> Response:
+    def _call(self, request: Request, until: float) -> Response:
         """Makes a call that is canceled when the caller leaves, unless it leaves work behind that needs the lease."""
-        request = self._request
-        cancellation = request.handover_calls if request.own_work.work else request.work_calls
-        return self._transport.call(call, until=until, cancellation=cancellation)
+        claim = self._claim
+        cancellation = claim.handover_calls if claim.own_work.work else claim.work_calls
+        return self._transport.call(request, until=until, cancellation=cancellation)
 
-    def _call_to_completion(self, call: Call) -> Response:
+    def _call_to_completion(self, request: Request) -> Response:
         """Makes a call that gets the client's whole timeout, even if the client closes."""
-        until = now() + self._request.timeout
-        return self._transport.call(call, until=until, cancellation=self._request.new_cancellation())
+        until = now() + self._claim.timeout
+        return self._transport.call(request, until=until, cancellation=self._claim.new_cancellation())

@@ -1,6 +1,6 @@
-"""A session, and the requests for its locks, which are its members.
+"""A session, and the claims for its locks, which are its members.
 
-A session is a request for a lease without a lock, and one thread renews it. A member has a thread only while it
+A session is a claim for a lease without a lock, and one thread renews it. A member has a thread only while it
 acquires or releases. In between it reads the session's deadline, so a renewal costs the same for any number of locks.
 
 A member takes the session's mutex under its own. The session therefore never calls a member under its mutex.
@@ -15,13 +15,13 @@ from .._base.thread_cache import ThreadCache
 from .._calls.transport import Transport
 from .._errors import LockLost, SessionEnded, logger
 from .activity import Activity
-from .claim import Request, held_locks
+from .claim import Claim, held_locks
 from .lease import MemberLease
 from .session_protocol import MemberProtocol, MultiLockMemberProtocol, SessionProtocol
 from .states import CallerState, ProtocolState
 
 
-class SessionRequest(Request):
+class SessionClaim(Claim):
     """Its caller's side finishes by itself, once it is closing and no member relies on it."""
 
     def __init__(self, transport: Transport, fields: Json, *, timeout: float) -> None:
@@ -30,13 +30,13 @@ class SessionRequest(Request):
         # Whether the application has closed the session itself, and not only its client.
         self.releases_manual_locks = False
         self.has_reported_wait = False
-        self._members: set[MemberRequest] = set()
+        self._members: set[MemberClaim] = set()
         # The members that keep a closing session open.
-        self._dependents: set[MemberRequest] = set()
+        self._dependents: set[MemberClaim] = set()
         # The members at the time when it was closed.
-        self._closed_members: set[MemberRequest] = set()
+        self._closed_members: set[MemberClaim] = set()
         # The members whose grants the cluster should have, by token.
-        self._holders: dict[int, MemberRequest] = {}
+        self._holders: dict[int, MemberClaim] = {}
         # The grants that the latest renewal has listed as taken from the session, by token.
         self._taken: dict[int, Json] = {}
 
@@ -51,14 +51,14 @@ class SessionRequest(Request):
     def tokens(self) -> dict[str, int]:
         return {}
 
-    def activities(self) -> list[MemberRequest]:
+    def activities(self) -> list[MemberClaim]:
         """Returns the members."""
         return list(self._members)
 
     def parts(self) -> Iterable[Activity]:
         return self.activities()
 
-    def holders(self) -> dict[int, MemberRequest]:
+    def holders(self) -> dict[int, MemberClaim]:
         return self._holders.copy()
 
     def holder_count(self) -> int:
@@ -92,7 +92,7 @@ class SessionRequest(Request):
 
     # The members come and go.
 
-    def enroll(self, member: MemberRequest) -> None:
+    def enroll(self, member: MemberClaim) -> None:
         # After a fork the mutex may be held by a thread that no longer exists, so look before taking it.
         self.check_open()
         with self._state_mutex:
@@ -100,7 +100,7 @@ class SessionRequest(Request):
             self._members.add(member)
             self._dependents.add(member)
 
-    def admit(self, member: MemberRequest, tokens: Iterable[int]) -> None:
+    def admit(self, member: MemberClaim, tokens: Iterable[int]) -> None:
         """Lets the renewals extend a new grant. Raises LockLost if one of them has overtaken it with its loss."""
         with self._state_mutex:
             for token in tokens:
@@ -113,18 +113,18 @@ class SessionRequest(Request):
         for token in tokens:
             self._holders.pop(token, None)
 
-    def retain(self, member: MemberRequest) -> bool:
+    def retain(self, member: MemberClaim) -> bool:
         """Keeps the session open for a release. Returns False if the end of the session releases the lock instead."""
         with self._state_mutex:
             if is_alive := self.is_alive():
                 self._dependents.add(member)
             return is_alive
 
-    def remove_dependent(self, member: MemberRequest) -> None:
+    def remove_dependent(self, member: MemberClaim) -> None:
         self._dependents.discard(member)
         self._finish_if_idle()
 
-    def forget(self, member: MemberRequest) -> None:
+    def forget(self, member: MemberClaim) -> None:
         # A session that is ending must still wait for the work that the member has left in other threads.
         if self.is_alive():
             self._members.discard(member)
@@ -202,14 +202,14 @@ class SessionRequest(Request):
             self._members.clear()
 
 
-class MemberRequest(Request):
-    """A request for a lock in a session."""
+class MemberClaim(Claim):
+    """A claim for a lock in a session."""
 
-    # Whether the request has been granted, and has no thread until its caller leaves.
+    # Whether the claim has been granted, and has no thread until its caller leaves.
     _is_parked = False
     _threads: ThreadCache
 
-    def __init__(self, session: SessionRequest, name: str, fields: Json, *, wait: float) -> None:
+    def __init__(self, session: SessionClaim, name: str, fields: Json, *, wait: float) -> None:
         if "ttlMs" in fields:
             raise TypeError("a lock in a session has no ttl of its own: pass ttl to the session instead")
         fields = {"owner": session.fields["name"], "session": session.id} | fields
@@ -301,7 +301,7 @@ class MemberRequest(Request):
             self.resume_if_left()
 
     def resume_if_left(self) -> None:
-        """Gives a parked request a thread again, once its caller has left."""
+        """Gives a parked claim a thread again, once its caller has left."""
         if not (self._is_parked and self.has_caller_left()):
             return
         if self.session.is_alive():
@@ -324,7 +324,7 @@ class MemberRequest(Request):
 
     def _give_back(self) -> None:
         with self._state_mutex:
-            # Several threads can find the request parked, but only one gets the protocol.
+            # Several threads can find the claim parked, but only one gets the protocol.
             protocol, self._protocol = self._protocol, None
             self._is_parked = False
         if protocol is None:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from .._base.clock import backoff, now
 from .._base.json_object import Json
-from .._calls.request import Call, Response
+from .._calls.request import Request, Response
 from .._errors import HoldfastError, LockLost, ResponseTooLarge, SessionEnded, logger
 from .lease import deadline_in
 from .protocol import LockProtocol, MultiLockProtocol, tokens_in
@@ -15,22 +15,22 @@ from .renewal import LOST_WORK_WAIT, LeaseProtocol
 from .states import ProtocolState
 
 if TYPE_CHECKING:
-    from .session import MemberRequest, SessionRequest
+    from .session import MemberClaim, SessionClaim
 
 _WORK_CHECK_INTERVAL = 0.05
 
 
-def opening_call(fields: Json) -> Call:
+def opening_request(fields: Json) -> Request:
     body = fields | {"supportsRevoke": True, "requestId": secrets.token_hex(16)}
-    return Call("POST", "/v1/sessions", body, {"ttlMs": body["ttlMs"]})
+    return Request("POST", "/v1/sessions", body, {"ttlMs": body["ttlMs"]})
 
 
-def closing_call(session: str, cluster: str | None) -> Call:
-    return Call("DELETE", f"/v1/sessions/{session}", cluster=cluster, lane="release")
+def closing_request(session: str, cluster: str | None) -> Request:
+    return Request("DELETE", f"/v1/sessions/{session}", cluster=cluster, lane="release")
 
 
 class SessionProtocol(LeaseProtocol):
-    def __init__(self, session: SessionRequest) -> None:
+    def __init__(self, session: SessionClaim) -> None:
         super().__init__(session)
         self._session = session
         # How many locks the session has lost, according to its renewals.
@@ -52,7 +52,7 @@ class SessionProtocol(LeaseProtocol):
         until = now() + session.timeout
         while not session.grant:
             try:
-                response = self._call(opening_call(session.fields), until)
+                response = self._call(opening_request(session.fields), until)
                 session.id = response.body["session"]
                 session.cluster = response.cluster
                 self._begin_lease(response, until)
@@ -68,10 +68,10 @@ class SessionProtocol(LeaseProtocol):
 
     def _renew(self, grant: Json, until: float) -> Response:
         session = self._session
-        call = Call("POST", f"/v1/sessions/{session.id}/renew", {}, {"session": session.id}, lane="renew")
-        call.cluster = session.cluster
+        request = Request("POST", f"/v1/sessions/{session.id}/renew", {}, {"session": session.id}, lane="renew")
+        request.cluster = session.cluster
         held_before = session.holder_count()
-        response = self._call(call, until)
+        response = self._call(request, until)
         session.record_taken(response.body.get("taken", []))
         lost_count = response.body.get("lost", 0)
         is_missing_locks = response.body["requests"] < min(held_before, session.holder_count())
@@ -120,9 +120,11 @@ class SessionProtocol(LeaseProtocol):
 
     def _read(self, path: str) -> Json:
         session = self._session
-        call = Call("GET", f"/v1/sessions/{session.id}{path}", expect={"session": session.id}, may_be_too_large=True)
-        call.cluster = session.cluster
-        return self._call(call, self._renew_at).body
+        request = Request(
+            "GET", f"/v1/sessions/{session.id}{path}", expect={"session": session.id}, may_be_too_large=True
+        )
+        request.cluster = session.cluster
+        return self._call(request, self._renew_at).body
 
     # Closing.
 
@@ -146,7 +148,7 @@ class SessionProtocol(LeaseProtocol):
         if session.loss is None and not session.has_running_work():
             session.advance(ProtocolState.RELEASING)
             with contextlib.suppress(LockLost):
-                self._send_release(self._release_call())
+                self._send_release(self._release_request())
             session.failure = None
             session.is_released = True
             logger.debug("closed %s", session.subject)
@@ -161,14 +163,14 @@ class SessionProtocol(LeaseProtocol):
         if not session.is_abandoned:
             self._send_lost_release()
 
-    def _release_call(self) -> Call:
-        return closing_call(self._session.id, self._session.cluster)
+    def _release_request(self) -> Request:
+        return closing_request(self._session.id, self._session.cluster)
 
 
 class MemberProtocol(LockProtocol):
     """A lock in a session never expires by itself, so nothing is given up for as long as the session lives."""
 
-    def __init__(self, member: MemberRequest) -> None:
+    def __init__(self, member: MemberClaim) -> None:
         super().__init__(member)
         self._member = member
         self._session = member.session
@@ -179,25 +181,25 @@ class MemberProtocol(LockProtocol):
 
     def give_back(self) -> None:
         """Releases the lock or withdraws the request, after the caller has left."""
-        request = self._request
-        if not request.is_taken:
-            request.advance(ProtocolState.WITHDRAWING)
+        claim = self._claim
+        if not claim.is_taken:
+            claim.advance(ProtocolState.WITHDRAWING)
             self._withdraw()
             return
-        if request.is_abandoned and request.loss is not None:
+        if claim.is_abandoned and claim.loss is not None:
             return
         self._outlast_block()
-        if request.is_abandoned or not self._session.is_alive():
+        if claim.is_abandoned or not self._session.is_alive():
             return
-        self._session.drop_grant(request.tokens().values())
+        self._session.drop_grant(claim.tokens().values())
         with self._recording_failure():
             self._release()
-        if request.failure is not None:
-            request.advance(ProtocolState.RETRYING_RELEASE)
+        if claim.failure is not None:
+            claim.advance(ProtocolState.RETRYING_RELEASE)
             self._withdraw()
             if not self._may_exist:
-                request.failure = None
-                request.is_released = True
+                claim.failure = None
+                claim.is_released = True
 
     def _accept(self, response: Response, until: float) -> None:
         # A renewal lists a taken grant only until the deadline that the grant had.
@@ -212,30 +214,30 @@ class MemberProtocol(LockProtocol):
 
     def _outlast_block(self) -> None:
         """Waits for the work that has outlived the block, for as long as an expiry would have kept others away."""
-        request = self._request
-        if not request.leftover.work:
+        claim = self._claim
+        if not claim.leftover.work:
             return
         # From here on, only the block's own work moves the deadline, as it would without a session.
         self._member.freeze_deadline()
         self._renew_at = -math.inf
-        lock_delay = request.fields.get("lockDelayMs", 0) / 1000
+        lock_delay = claim.fields.get("lockDelayMs", 0) / 1000
 
         def may_continue() -> bool:
             return self._keep_for_own_work() or now() < self._lease.deadline + lock_delay
 
-        if not request.leftover.wait(self._name, may_continue):
-            logger.warning("lock %r waits no longer for %s, which may be unrelated", self._name, str(request.leftover))
+        if not claim.leftover.wait(self._name, may_continue):
+            logger.warning("lock %r waits no longer for %s, which may be unrelated", self._name, str(claim.leftover))
 
     def _try_to_renew(self) -> None:
-        self._request.extend(self._session.lease.deadline)
+        self._claim.extend(self._session.lease.deadline)
 
     def _withdraw(self) -> None:
-        request = self._request
-        self._session.drop_grant(request.tokens().values())
+        claim = self._claim
+        self._session.drop_grant(claim.tokens().values())
         failures = 0
         while self._may_exist and self._session.is_alive():
             try:
-                self._call_to_completion(self._withdrawal_call())
+                self._call_to_completion(self._withdrawal_request())
                 self._may_exist = False
             except HoldfastError as error:
                 # The end of the session gives the lock back too.
@@ -244,24 +246,24 @@ class MemberProtocol(LockProtocol):
                 failures += 1
                 if failures == 1:
                     logger.warning("lock %r was not given back, and the client keeps trying: %s", self._name, error)
-                request.handover_calls.sleep(backoff(failures, first=0.1, longest=8))
+                claim.handover_calls.sleep(backoff(failures, first=0.1, longest=8))
 
-    def _withdrawal_call(self) -> Call:
-        call = super()._withdrawal_call()
-        call.path += f"?session={self._session.id}"
-        call.cluster = self._session.cluster
-        return call
+    def _withdrawal_request(self) -> Request:
+        request = super()._withdrawal_request()
+        request.path += f"?session={self._session.id}"
+        request.cluster = self._session.cluster
+        return request
 
-    def _release_call(self) -> Call:
-        call = super()._release_call()
-        assert isinstance(call.body, dict)
-        call.body["session"] = self._session.id
-        return call
+    def _release_request(self) -> Request:
+        request = super()._release_request()
+        assert isinstance(request.body, dict)
+        request.body["session"] = self._session.id
+        return request
 
-    def _call(self, call: Call, until: float) -> Response:
-        call.cluster = self._session.cluster
+    def _call(self, request: Request, until: float) -> Response:
+        request.cluster = self._session.cluster
         try:
-            return super()._call(call, until)
+            return super()._call(request, until)
         except LockLost as loss:
             # An acquire fails in this way only if the session, or its cluster, has ended.
             self._session.lose(loss)

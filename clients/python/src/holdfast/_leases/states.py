@@ -1,6 +1,6 @@
-"""The lifecycles of clients, requests and workers, and the transitions that each of them allows.
+"""The lifecycles of clients, claims and workers, and the transitions that each of them allows.
 
-A request has two sides that advance independently. The application drives the caller's side, and the request's thread
+A claim has two sides that advance independently. The application drives the caller's side, and the claim's thread
 drives the protocol's side:
 
     caller:    WAITING     WORKING     FINISHED
@@ -72,7 +72,7 @@ class WorkerState(Enum):
 
 
 _TRANSITIONS: Mapping[Enum, Set[Enum]] = {
-    # The caller's side of a request.
+    # The caller's side of a claim.
     CallerState.WAITING: {CallerState.WORKING, CallerState.GAVE_UP},
     CallerState.WORKING: {CallerState.FINISHED},
     CallerState.FINISHED: set(),

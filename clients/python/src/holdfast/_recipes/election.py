@@ -12,8 +12,8 @@ from .._base.clock import backoff, now
 from .._base.json_object import Json
 from .._calls.transport import Transport
 from .._errors import AccessDenied, ClientClosed, HoldfastError, LockLost, logger
-from .._leases.claim import Request
-from .inspection import read_call
+from .._leases.claim import Claim
+from .inspection import read_request
 
 type ErrorHandler = Callable[[Exception], object]
 
@@ -38,30 +38,30 @@ class Campaign:
         self._on_error = on_error
         self._failures = 0
         self._began = now()
-        # The backoff before the next request.
+        # The backoff before the next claim.
         self.delay = 0.0
         # What `on_error` returned for the latest exception. The asyncio interface awaits it.
         self.handler_result: object = None
 
-    def continues_after(self, request: Request, error: Exception) -> bool:
+    def continues_after(self, claim: Claim, error: Exception) -> bool:
         """Returns False if the client was closed. Raises an error that campaigning again would not fix."""
         self.handler_result = None
-        if request.is_inherited():
+        if claim.is_inherited():
             raise error
-        if isinstance(error, ClientClosed) and request.is_closing:
+        if isinstance(error, ClientClosed) and claim.is_closing:
             return False
-        was_lost = isinstance(error, LockLost) and error.details.get("lock") == request.name
-        is_denied = self._retry_denied and isinstance(error, AccessDenied) and not request.is_taken
+        was_lost = isinstance(error, LockLost) and error.details.get("lock") == claim.name
+        is_denied = self._retry_denied and isinstance(error, AccessDenied) and not claim.is_taken
         if is_denied and self._on_error is not None:
             self.handler_result = self._on_error(error)
-        elif not request.is_taken:
+        elif not claim.is_taken:
             if not (is_denied or (isinstance(error, HoldfastError) and error.code in ("lock_lost", "quota_exceeded"))):
                 raise error
-            logger.warning("the campaign for %r failed, and is retried: %s", request.name, error)
+            logger.warning("the campaign for %r failed, and is retried: %s", claim.name, error)
         elif not was_lost and self._on_error is not None:
             self.handler_result = self._on_error(error)
         elif not was_lost:
-            logger.error("the leader of %r failed, and has stepped down", request.name, exc_info=error)
+            logger.error("the leader of %r failed, and has stepped down", claim.name, exc_info=error)
         self._failures = 0 if was_lost else 1 if now() - self._began > _STABLE_AFTER else self._failures + 1
         self._began = now()
         self.delay = backoff(self._failures, first=1, longest=8 if is_denied else 32) if self._failures else 0
@@ -82,7 +82,7 @@ def leaders(transport: Transport, name: str, cancellation: Cancellation) -> Gene
     Events only say when to read the lock again. A slow consumer or a broken stream therefore skips to the current
     leader, and there is no state to resume.
     """
-    call = read_call(name)
+    request = read_request(name)
     events = "/v1/events?" + urllib.parse.urlencode({"lock": name, "state": "false"}, quote_via=urllib.parse.quote)
 
     def changes() -> Generator[None]:
@@ -100,7 +100,7 @@ def leaders(transport: Transport, name: str, cancellation: Cancellation) -> Gene
     previous: object = object()
     with contextlib.suppress(ClientClosed), contextlib.closing(changes()) as triggers:
         for _ in triggers:
-            leader = leader_in(transport.call(call, until=math.inf, cancellation=cancellation).body)
+            leader = leader_in(transport.call(request, until=math.inf, cancellation=cancellation).body)
             if leader != previous:
                 previous = leader
                 yield leader

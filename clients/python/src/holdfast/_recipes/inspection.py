@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from .._base.json_object import Json
-from .._calls.request import Call
+from .._calls.request import Request
 from .._settings.names import lock_path
 
-type Reader = Callable[[Call], Json]
+type Reader = Callable[[Request], Json]
 
 _PAGE_SIZE = 1000
 
@@ -61,8 +61,8 @@ class LockSummary:
     in_cooldown: bool
 
 
-def read_call(name: str, query: str = "") -> Call:
-    return Call("GET", lock_path(name) + query, expect={"lock": name}, subject=("lock", name))
+def read_request(name: str, query: str = "") -> Request:
+    return Request("GET", lock_path(name) + query, expect={"lock": name}, subject=("lock", name))
 
 
 def read_lock(name: str, read: Reader) -> LockInfo:
@@ -94,7 +94,7 @@ def lock_pages(prefix: str, read: Reader) -> Iterator[list[LockSummary]]:
         raise TypeError(f"prefix must be a string, not {prefix!r}")
     query: Json = {"prefix": prefix, "limit": _PAGE_SIZE} if prefix else {"limit": _PAGE_SIZE}
     while True:
-        page = read(Call("GET", "/v1/locks" + _encode(query)))
+        page = read(Request("GET", "/v1/locks" + _encode(query)))
         yield [_summary(row, read) for row in page["locks"]]
         if page["cursor"] is None:
             return
@@ -104,7 +104,7 @@ def lock_pages(prefix: str, read: Reader) -> Iterator[list[LockSummary]]:
 def _pages_of_lock(name: str, read: Reader) -> Iterator[Json]:
     query: Json = {"limit": _PAGE_SIZE}
     while True:
-        page = read(read_call(name, _encode(query)))
+        page = read(read_request(name, _encode(query)))
         yield page
         if page["cursor"] is None:
             return

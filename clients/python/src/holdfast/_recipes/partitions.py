@@ -11,17 +11,17 @@ from dataclasses import dataclass, field
 
 from .._base.clock import CLOCK_CHECK_INTERVAL, backoff, check_interval, now
 from .._base.json_object import Json
-from .._calls.request import Call, Response
+from .._calls.request import Request, Response
 from .._calls.transport import Transport
 from .._errors import ClientClosed, HoldfastError, LockLost, NameMismatch, Unavailable, logger, rejection
 from .._leases.activity import open_activities
 from .._leases.lease import deadline_in, effective_ttl, safety_margin
 from .._leases.outcomes import cause_of
-from .._leases.session_protocol import closing_call, opening_call
+from .._leases.session_protocol import closing_request, opening_request
 from .._leases.states import ProtocolState
 from .._leases.tracking.idle_threads import IdleTimer
 from .._leases.tracking.leftover import BlockWork, Leftover
-from .worker import Worker, WorkRequest
+from .worker import WorkClaim, Worker
 
 # Work counts as hung if it is still running this long after the end of its lease.
 _HUNG_AFTER = 0.5
@@ -31,11 +31,11 @@ _FAILURES_MAX = 100
 _PREDECESSOR_CHECK_INTERVAL = 0.05
 
 
-class PartitionRequest(WorkRequest):
+class PartitionClaim(WorkClaim):
     """One call of a partition's work. Its thread makes no calls, because the heartbeats renew and release the grant."""
 
     # The previous call under the same token, which may have left work in a thread.
-    predecessor: WorkRequest | None = None
+    predecessor: WorkClaim | None = None
     # The part of `leftover` that is not in `own_work`, and may be unrelated.
     _uncertain_work = Leftover()
     _has_warned = False
@@ -70,7 +70,7 @@ class PartitionRequest(WorkRequest):
         self.own_work = Leftover(own_work)
         self._uncertain_work = Leftover(leftover.work - own_work)
 
-    def succeed(self, previous: PartitionRequest) -> None:
+    def succeed(self, previous: PartitionClaim) -> None:
         """Takes over from the previous call under the same token."""
         self.predecessor = previous
         self.lease = previous.lease
@@ -171,11 +171,11 @@ class Session:
     id: str
     cluster: str | None
     stop_at: float
-    # The latest request for each token that the node may still list.
-    claims: dict[int, PartitionRequest] = field(default_factory=dict)
+    # The latest claim for each token that the node may still list.
+    claims: dict[int, PartitionClaim] = field(default_factory=dict)
 
 
-class PartitionWorker(Worker[PartitionRequest]):
+class PartitionWorker(Worker[PartitionClaim]):
     _session: Session
 
     def __init__(self, transport: Transport, name: str, fields: Json, *, timeout: float) -> None:
@@ -208,8 +208,8 @@ class PartitionWorker(Worker[PartitionRequest]):
                 self._end_session(self._session)
 
     def _open_session(self) -> Session:
-        call = opening_call({"name": self.fields["owner"], "ttlMs": self.fields["ttlMs"]})
-        opened = self.transport.call(call, until=now() + self.timeout, cancellation=self.work_calls)
+        request = opening_request({"name": self.fields["owner"], "ttlMs": self.fields["ttlMs"]})
+        opened = self.transport.call(request, until=now() + self.timeout, cancellation=self.work_calls)
         return Session(opened.body["session"], opened.cluster, self._stop_time(opened))
 
     def _stop_time(self, response: Response) -> float:
@@ -222,7 +222,7 @@ class PartitionWorker(Worker[PartitionRequest]):
         while now() < session.stop_at:
             self._check_own_work()
             body = self._heartbeat(session)
-            call = Call(
+            request = Request(
                 "POST",
                 path,
                 body,
@@ -233,7 +233,7 @@ class PartitionWorker(Worker[PartitionRequest]):
                 lane="renew",
             )
             try:
-                response = self.transport.call(call, until=session.stop_at, cancellation=self.handover_calls)
+                response = self.transport.call(request, until=session.stop_at, cancellation=self.handover_calls)
             except ClientClosed:
                 return
             except NameMismatch as error:
@@ -258,17 +258,17 @@ class PartitionWorker(Worker[PartitionRequest]):
 
     def _check_own_work(self) -> None:
         """Looks at the jobs and threads that calls have left running, because they do not announce their end."""
-        for request in self._requests:
-            request.forget_idle_threads()
-            request.warn_if_delayed()
+        for claim in self._claims:
+            claim.forget_idle_threads()
+            claim.warn_if_delayed()
         self._leave_if_idle()
 
     def _heartbeat(self, session: Session) -> Json:
         workers = [each for each in open_activities() if isinstance(each, PartitionWorker)]
         groups = {each.name for each in workers if each.transport is self.transport}
         with self._mutex:
-            working = [each for each in self._requests if not each.has_work_ended()]
-            abandoned = {token for token, request in session.claims.items() if request.is_abandoned}
+            working = [each for each in self._claims if not each.has_work_ended()]
+            abandoned = {token for token, claim in session.claims.items() if claim.is_abandoned}
             running = abandoned | ({each.token for each in working} & session.claims.keys())
             failures = list(self._failures.values())[-_FAILURES_MAX:]
         return {name: value for name, value in self.fields.items() if name != "ttlMs"} | {
@@ -285,41 +285,41 @@ class PartitionWorker(Worker[PartitionRequest]):
         entries = {each["token"]: each for each in response.body["partitions"]}
         with self._mutex:
             for token in session.claims.keys() - entries.keys():
-                request = session.claims.pop(token)
-                request.is_released = True
+                claim = session.claims.pop(token)
+                claim.is_released = True
                 if token not in stopped:
-                    request.expire(LockLost("the cluster has ended its grant"))
-            busy = {str(each.partition) for each in self._requests if not each.has_work_ended()}
+                    claim.expire(LockLost("the cluster has ended its grant"))
+            busy = {str(each.partition) for each in self._claims if not each.has_work_ended()}
             for token, entry in entries.items():
                 if token in session.claims:
                     session.claims[token].follow(entry, response)
                 # The node offers a grant again, so one for a partition whose earlier work is running can be ignored.
                 elif entry["partition"] not in busy or entry["action"] != "run":
-                    request = self._claim(entry["partition"], token, response.sent_at + entry["validForMs"] / 1000)
-                    request.follow(entry, response)
-                    if not request.must_stop():
-                        self._start_work(request)
+                    claim = self._claim(entry["partition"], token, response.sent_at + entry["validForMs"] / 1000)
+                    claim.follow(entry, response)
+                    if not claim.must_stop():
+                        self._start_work(claim)
             for problem in response.body["errors"]:
                 self._report_error(rejection(problem))
                 self._count_failure(problem["partition"], problem["detail"], lasted=0)
         self._record_response(response)
 
-    def _claim(self, partition: str, token: int, deadline: float) -> PartitionRequest:
+    def _claim(self, partition: str, token: int, deadline: float) -> PartitionClaim:
         name = f"{self.name}/partitions/{partition}"
-        request = PartitionRequest(self.transport, name, self.fields, wait=0, timeout=self.timeout)
-        request.partition = int(partition) if "count" in self.fields else partition
-        request.grant = {"lock": name, "token": token}
-        request.cluster = self._session.cluster
-        request.lease.deadline = deadline
-        self._session.claims[token] = request
-        return request
+        claim = PartitionClaim(self.transport, name, self.fields, wait=0, timeout=self.timeout)
+        claim.partition = int(partition) if "count" in self.fields else partition
+        claim.grant = {"lock": name, "token": token}
+        claim.cluster = self._session.cluster
+        claim.lease.deadline = deadline
+        self._session.claims[token] = claim
+        return claim
 
-    def _after_work(self, request: PartitionRequest, error: BaseException | None) -> None:
+    def _after_work(self, claim: PartitionClaim, error: BaseException | None) -> None:
         """Restarts the work under the same token, so that an occasional failure moves nothing."""
-        if request.was_interrupted():
+        if claim.was_interrupted():
             return
-        partition = str(request.partition)
-        lasted = 0 if request.began_at is None else now() - request.began_at
+        partition = str(claim.partition)
+        lasted = 0 if claim.began_at is None else now() - claim.began_at
         delay = self._retry_delay
         if error is None:
             self._failures.pop(partition, None)
@@ -328,9 +328,9 @@ class PartitionWorker(Worker[PartitionRequest]):
             if lasted <= 32 * delay:
                 delay *= 2 ** min(count - 1, 5)
             self._wake()
-        successor = self._claim(partition, request.token, request.lease.deadline)
+        successor = self._claim(partition, claim.token, claim.lease.deadline)
         successor.delay = delay
-        successor.succeed(request)
+        successor.succeed(claim)
         self._start_work(successor)
 
     def _count_failure(self, partition: str, cause: str, *, lasted: float) -> int:
@@ -339,12 +339,12 @@ class PartitionWorker(Worker[PartitionRequest]):
         self._failures[partition] = Failure(partition, cause, count, lasted, ended_at=now())
         return count
 
-    def _on_change(self, request: PartitionRequest) -> None:
+    def _on_change(self, claim: PartitionClaim) -> None:
         # The loss of a session is reported once, and not for each of its partitions.
-        if request.loss is not None and now() >= self._session.stop_at:
-            request.is_loss_reported = True
-        super()._on_change(request)
-        if request.was_interrupted() and request.has_work_ended():
+        if claim.loss is not None and now() >= self._session.stop_at:
+            claim.is_loss_reported = True
+        super()._on_change(claim)
+        if claim.was_interrupted() and claim.has_work_ended():
             self._wake()
 
     def _wake(self) -> None:
@@ -354,15 +354,15 @@ class PartitionWorker(Worker[PartitionRequest]):
     def _leave_if_idle(self) -> None:
         # Closing the session releases everything, so a worker without work need not wait for its last heartbeat.
         # The oldest work is stopped first, so a search from that end would take quadratic time during a shutdown.
-        if self.is_stopping() and all(each.has_work_ended() for each in reversed(self._requests)):
+        if self.is_stopping() and all(each.has_work_ended() for each in reversed(self._claims)):
             self.handover_calls.cancel()
 
     def _end_session(self, session: Session) -> None:
         session.stop_at = -math.inf
         with self._mutex:
-            working = [each for each in self._requests if each.token in session.claims and not each.has_work_ended()]
-            for request in working:
-                request.expire(LockLost("the worker's session has ended"))
+            working = [each for each in self._claims if each.token in session.claims and not each.has_work_ended()]
+            for claim in working:
+                claim.expire(LockLost("the worker's session has ended"))
         if self.is_stopping() and not working:
             self._close(session, working)
             return
@@ -372,20 +372,20 @@ class PartitionWorker(Worker[PartitionRequest]):
         closing.start()
         closing.join(_REJOIN_WAIT)
 
-    def _close(self, session: Session, working: list[PartitionRequest]) -> None:
+    def _close(self, session: Session, working: list[PartitionClaim]) -> None:
         """Closes a session once its work has returned. Leases do not run during an outage, so it may still exist."""
-        for request in working:
-            while not request.wait_for(request.has_work_ended, CLOCK_CHECK_INTERVAL):
+        for claim in working:
+            while not claim.wait_for(claim.has_work_ended, CLOCK_CHECK_INTERVAL):
                 if self.is_cleaned_up():
                     return
         if any(each.is_abandoned for each in session.claims.values()):
             return
-        call = closing_call(session.id, session.cluster)
+        request = closing_request(session.id, session.cluster)
         while not self.is_inherited():
             try:
-                self.transport.call(call, until=now() + self.timeout, cancellation=self.new_cancellation())
-                for request in session.claims.values():
-                    request.is_released = True
+                self.transport.call(request, until=now() + self.timeout, cancellation=self.new_cancellation())
+                for claim in session.claims.values():
+                    claim.is_released = True
                 return
             except HoldfastError as error:
                 if self.is_stopping() or not isinstance(error, Unavailable):

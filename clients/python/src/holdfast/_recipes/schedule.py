@@ -8,12 +8,12 @@ from datetime import datetime
 from .._base.cancellation import Cancellation
 from .._base.clock import CLOCK_CHECK_INTERVAL, backoff, now
 from .._base.json_object import Json
-from .._calls.request import Call, Response
+from .._calls.request import Request, Response
 from .._calls.transport import Transport
 from .._errors import HoldfastError, LockBusy, RunMissed, Unavailable, logger
 from .._leases.failure import GRACE_PERIOD
 from .._leases.states import CallerState, WorkerState
-from .worker import Worker, WorkRequest
+from .worker import WorkClaim, Worker
 
 # How long after the end of its wait a run may still start.
 _LATE_GRANT = 0.25
@@ -22,7 +22,7 @@ _REPEAT_AFTER = 1.0
 _LAST_CALL_TIMEOUT = 1.0
 
 
-class RunRequest(WorkRequest):
+class RunClaim(WorkClaim):
     start_by = math.inf
 
     def take(self) -> None:
@@ -38,14 +38,14 @@ class RunRequest(WorkRequest):
                 self.close()
 
 
-class Scheduler(Worker[RunRequest]):
+class Scheduler(Worker[RunClaim]):
     def __init__(
         self, transport: Transport, name: str, fields: Json, *, plan: Json, drain: float, timeout: float
     ) -> None:
         super().__init__(transport, name, fields, timeout=timeout)
         self._plan = plan
         self._started_at = now()
-        self._current: RunRequest | None = None
+        self._current: RunClaim | None = None
         self._repeat_at = -math.inf
         self._drain_limit = drain
         # What has set that limit, for messages.
@@ -55,12 +55,12 @@ class Scheduler(Worker[RunRequest]):
 
     # The caller's side.
 
-    def run_in_progress(self) -> RunRequest | None:
-        """Returns the request whose work is running under its lock, and has not been asked to stop."""
-        request = self._current
-        if request is None or request.caller_state is not CallerState.WORKING or request.was_interrupted():
+    def run_in_progress(self) -> RunClaim | None:
+        """Returns the claim whose work is running under its lock, and has not been asked to stop."""
+        claim = self._current
+        if claim is None or claim.caller_state is not CallerState.WORKING or claim.was_interrupted():
             return None
-        return request
+        return claim
 
     def set_default_drain(self, limit: float, *, source: str) -> None:
         """Limits the drain, unless the schedule has a limit of its own."""
@@ -87,11 +87,11 @@ class Scheduler(Worker[RunRequest]):
     def shut_down(self) -> None:
         """Like `stop`, but says why the shutdown takes time."""
         self.stop()
-        request = self.run_in_progress()
-        if request is None or self.has_drained() or self._has_announced_drain:
+        claim = self.run_in_progress()
+        if claim is None or self.has_drained() or self._has_announced_drain:
             return
         self._has_announced_drain = True
-        run = self._describe(request)
+        run = self._describe(claim)
         if self._drain_limit == math.inf:
             logger.warning("waiting for %s to finish before stopping. Set drain to limit this wait", run)
         else:
@@ -102,17 +102,17 @@ class Scheduler(Worker[RunRequest]):
         return self.is_inherited() or self.state is not WorkerState.DRAINING or self.run_in_progress() is None
 
     def close(self) -> None:
-        request = self.run_in_progress()
-        if request is not None and not self.has_drained():
+        claim = self.run_in_progress()
+        if claim is not None and not self.has_drained():
             if now() >= self._drain_until:
                 limit = f"{self._drain_source} ({self._drain_limit:g} s)"
-                logger.warning("%s did not finish within %s, and is interrupted", self._describe(request), limit)
+                logger.warning("%s did not finish within %s, and is interrupted", self._describe(claim), limit)
             else:
-                logger.warning("%s is interrupted, because its drain was ended early", self._describe(request))
+                logger.warning("%s is interrupted, because its drain was ended early", self._describe(claim))
         super().close()
 
-    def _describe(self, request: RunRequest) -> str:
-        return f"run {request.fields['once']!r} of job {self.name!r}"
+    def _describe(self, claim: RunClaim) -> str:
+        return f"run {claim.fields['once']!r} of job {self.name!r}"
 
     def _withdraw(self) -> None:
         if self._current is not None:
@@ -142,7 +142,7 @@ class Scheduler(Worker[RunRequest]):
                 logger.warning("job %r stopped without learning whether it missed a run: %s", self.name, error)
 
     def _drain(self) -> None:
-        # `stop` may not have withdrawn the request yet, and no run may start once this loop has found none.
+        # `stop` may not have withdrawn the claim yet, and no run may start once this loop has found none.
         self._withdraw()
         while self.run_in_progress() is not None and not self.is_inherited():
             if now() >= self._drain_until:
@@ -157,8 +157,8 @@ class Scheduler(Worker[RunRequest]):
             return self._plan | more | clocks
 
         path = f"/v1/jobs/{self._quoted_name}/next"
-        call = Call("POST", path, body, {"job": self.name}, subject=("job", self.name))
-        response = self.transport.call(call, until=now() + timeout, cancellation=cancellation)
+        request = Request("POST", path, body, {"job": self.name}, subject=("job", self.name))
+        response = self.transport.call(request, until=now() + timeout, cancellation=cancellation)
         self._plan["cursor"] = response.body["cursor"]
         self._record_response(response)
         for missed in response.body["missed"]:
@@ -182,25 +182,25 @@ class Scheduler(Worker[RunRequest]):
     def _request_run(self, run: str, *, wait_until: float) -> None:
         fields = self.fields | {"once": run}
         wait = max(0.0, wait_until - now())
-        request = RunRequest(self.transport, self.name, fields, wait=wait, timeout=self.timeout)
-        request.start_by = wait_until + _LATE_GRANT
+        claim = RunClaim(self.transport, self.name, fields, wait=wait, timeout=self.timeout)
+        claim.start_by = wait_until + _LATE_GRANT
         with contextlib.suppress(ValueError):
-            request.planned_at = datetime.fromisoformat(run)
-        self._current = request
-        self._start_work(request)
+            claim.planned_at = datetime.fromisoformat(run)
+        self._current = claim
+        self._start_work(claim)
 
     def _is_busy(self) -> bool:
         # Work that has lost its lock may never return, and must not keep later runs from starting.
         return self._current is not None and not self._current.has_returned and self._current.detect_loss() is None
 
-    def _is_expected(self, request: RunRequest, error: BaseException | None) -> bool:
+    def _is_expected(self, claim: RunClaim, error: BaseException | None) -> bool:
         # The node reports a run that was given up.
         codes = ("lock_held", "wait_timeout", "already_done", "attempts_exhausted")
-        return not request.is_taken and isinstance(error, HoldfastError) and error.code in codes
+        return not claim.is_taken and isinstance(error, HoldfastError) and error.code in codes
 
-    def _after_work(self, request: RunRequest, error: BaseException | None) -> None:
+    def _after_work(self, claim: RunClaim, error: BaseException | None) -> None:
         self._repeat_at = now() + _REPEAT_AFTER
 
-    def _on_change(self, request: RunRequest) -> None:
-        super()._on_change(request)
+    def _on_change(self, claim: RunClaim) -> None:
+        super()._on_change(claim)
         self._wake()

@@ -17,16 +17,16 @@ from typing import Any
 from .._base.clock import now
 from .._errors import logger
 from .._leases.garbage import collector
-from .worker import Worker, WorkRequest
+from .worker import WorkClaim, Worker
 
 # None tells the reader that the worker has ended.
-type Inbox = queue.SimpleQueue[WorkRequest | None]
+type Inbox = queue.SimpleQueue[WorkClaim | None]
 
 _THREAD_AGE_MAX = 30.0
 
 
 class WorkThreads:
-    def __init__(self, worker: Worker[Any], execute: Callable[[WorkRequest], None]) -> None:
+    def __init__(self, worker: Worker[Any], execute: Callable[[WorkClaim], None]) -> None:
         self._worker = worker
         self._execute = execute
         self._launched: Inbox = queue.SimpleQueue()
@@ -45,49 +45,49 @@ class WorkThreads:
             self._launched.put(None)
 
     def _dispatch(self) -> None:
-        while (request := self._launched.get()) is not None:
+        while (claim := self._launched.get()) is not None:
             with self._mutex:
-                inbox = self._idle.pop(request.name, None)
+                inbox = self._idle.pop(claim.name, None)
             if inbox is not None:
-                inbox.put(request)
+                inbox.put(claim)
                 continue
             try:
-                threading.Thread(target=self._serve, args=(request,), name=request.name, daemon=True).start()
+                threading.Thread(target=self._serve, args=(claim,), name=claim.name, daemon=True).start()
             except RuntimeError as error:
-                self._worker.end_work(request, error)
+                self._worker.end_work(claim, error)
         with self._mutex:
             for inbox in self._idle.values():
                 inbox.put(None)
             self._idle.clear()
 
-    def _serve(self, request: WorkRequest | None) -> None:
+    def _serve(self, claim: WorkClaim | None) -> None:
         retire_at = now() + _THREAD_AGE_MAX
         has_worked = False
-        while request is not None:
+        while claim is not None:
             # A context variable, such as a tenant or the precision of decimals, must not carry over to the next call.
-            inbox = contextvars.copy_context().run(self._call, request, retire_at)
-            has_worked |= request.is_taken
-            request = None if inbox is None else self._next_request(request.name, inbox, retire_at)
+            inbox = contextvars.copy_context().run(self._call, claim, retire_at)
+            has_worked |= claim.is_taken
+            claim = None if inbox is None else self._next_request(claim.name, inbox, retire_at)
         if has_worked and not self._worker.is_stopping() and not self._worker.is_inherited():
             collector.count_replaced_thread()
 
-    def _call(self, request: WorkRequest, retire_at: float) -> Inbox | None:
-        """Executes a request. Returns where its successor will arrive, or None if this thread must end."""
+    def _call(self, claim: WorkClaim, retire_at: float) -> Inbox | None:
+        """Executes a claim. Returns where its successor will arrive, or None if this thread must end."""
         try:
-            self._execute(request)
+            self._execute(claim)
         except BaseException as error:
-            return self._end_call(request, error, retire_at)
-        return self._end_call(request, None, retire_at)
+            return self._end_call(claim, error, retire_at)
+        return self._end_call(claim, None, retire_at)
 
-    def _end_call(self, request: WorkRequest, error: BaseException | None, retire_at: float) -> Inbox | None:
+    def _end_call(self, claim: WorkClaim, error: BaseException | None, retire_at: float) -> Inbox | None:
         # The work has forked, and this is the child.
-        if request.is_inherited():
+        if claim.is_inherited():
             return None
-        if request.is_taken:
+        if claim.is_taken:
             _close_django_connections()
         # The thread must be idle before `end_work`, which can launch the next call.
-        inbox = None if request.may_be_incomplete() else self._become_idle(request.name, retire_at)
-        self._worker.end_work(request, error)
+        inbox = None if claim.may_be_incomplete() else self._become_idle(claim.name, retire_at)
+        self._worker.end_work(claim, error)
         return inbox
 
     def _become_idle(self, name: str, retire_at: float) -> Inbox | None:
@@ -98,7 +98,7 @@ class WorkThreads:
             self._idle[name] = queue.SimpleQueue()
             return self._idle[name]
 
-    def _next_request(self, name: str, inbox: Inbox, retire_at: float) -> WorkRequest | None:
+    def _next_request(self, name: str, inbox: Inbox, retire_at: float) -> WorkClaim | None:
         try:
             return inbox.get(timeout=max(0, retire_at - now()))
         except queue.Empty:

@@ -1,6 +1,6 @@
 """What `schedule` and `partitions` share. The node decides what to run, and the client runs it and keeps the deadlines.
 
-A worker's thread calls the node, and creates a request for each call of the work. The interface holds that request in a
+A worker's thread calls the node, and creates a claim for each call of the work. The interface holds that claim in a
 thread or a task, as it holds any lock. No code of the application runs on the worker's thread, so none can delay it.
 """
 
@@ -18,7 +18,7 @@ from .._calls.request import Response
 from .._calls.transport import Transport
 from .._errors import ClientClosed, HoldfastError, LockLost, NameMismatch, logger, printable
 from .._leases.activity import Activity
-from .._leases.claim import Request
+from .._leases.claim import Claim
 from .._leases.outcomes import is_clean_exit, is_interruption
 from .._leases.states import WorkerState, transition
 from .._settings.names import lock_path
@@ -28,10 +28,10 @@ from .election import ErrorHandler
 _CALL_INTERVAL_MIN = 0.05
 
 
-class WorkRequest(Request):
-    """The request for one call of the work."""
+class WorkClaim(Claim):
+    """The claim for one call of the work."""
 
-    # Whether the interface has passed the request to `end_work`.
+    # Whether the interface has passed the claim to `end_work`.
     has_returned = False
     is_loss_reported = False
 
@@ -63,15 +63,15 @@ class WorkRequest(Request):
         raise RuntimeError(message) from error
 
 
-# The request whose work the current code is part of. The tasks that the work starts inherit it.
-current_work: ContextVar[WorkRequest | None] = ContextVar("holdfast_work", default=None)
+# The claim whose work the current code is part of. The tasks that the work starts inherit it.
+current_work: ContextVar[WorkClaim | None] = ContextVar("holdfast_work", default=None)
 
 
-class Worker[RequestT: WorkRequest](Activity):
+class Worker[ClaimT: WorkClaim](Activity):
     is_continuous = True
 
     # The interface sets these. `launch` must not block, and must lead to one call of `end_work`.
-    launch: Callable[[RequestT], object]
+    launch: Callable[[ClaimT], object]
     on_error: ErrorHandler | None = None
     # The thread or task that passes `errors` to `on_error`.
     reporter: object = None
@@ -85,21 +85,21 @@ class Worker[RequestT: WorkRequest](Activity):
         # The name of a job or group follows the rules for that of a lock.
         self._quoted_name = lock_path(name).removeprefix("/v1/locks/")
         self.state = WorkerState.NEW
-        # Each error with the request that it concerns, if any.
-        self.errors: collections.deque[tuple[Exception, Request | None]] = collections.deque()
+        # Each error with the claim that it concerns, if any.
+        self.errors: collections.deque[tuple[Exception, Claim | None]] = collections.deque()
         self._has_responded = False
         self._has_reported = False
         self._warnings: list[str] = []
         self._woken = threading.Event()
-        # It protects changes of the list, and is taken before the mutex of any request.
+        # It protects changes of the list, and is taken before the mutex of any claim.
         self._mutex = threading.RLock()
-        self._requests: list[RequestT] = []
+        self._claims: list[ClaimT] = []
 
     # The caller's side.
 
     def activities(self) -> list[Activity]:
-        """Returns the worker and the requests for its work."""
-        return [self, *self._requests]
+        """Returns the worker and the claims for its work."""
+        return [self, *self._claims]
 
     def has_start_result(self) -> bool:
         """Whether a node has accepted the worker, or there has been an error."""
@@ -113,7 +113,7 @@ class Worker[RequestT: WorkRequest](Activity):
         return self.is_inherited() or (self.state is WorkerState.ENDED and not self.errors)
 
     def is_working(self) -> bool:
-        return not self.is_inherited() and any(each.is_working() for each in self._requests)
+        return not self.is_inherited() and any(each.is_working() for each in self._claims)
 
     def has_news(self) -> bool:
         return bool(self.errors) or self.is_cleaned_up()
@@ -121,7 +121,7 @@ class Worker[RequestT: WorkRequest](Activity):
     def depends_on(self, caller: object) -> bool:
         if caller is self.reporter:
             return True
-        return any(each.holder is caller and not each.has_work_ended() for each in self._requests)
+        return any(each.holder is caller and not each.has_work_ended() for each in self._claims)
 
     def stop(self) -> None:
         """Stops the worker as gently as its kind of work allows."""
@@ -135,8 +135,8 @@ class Worker[RequestT: WorkRequest](Activity):
         if self.is_inherited():
             return
         self._stop_starting_work(WorkerState.STOPPING)
-        for request in self._requests:
-            request.close()
+        for claim in self._claims:
+            claim.close()
         self._wake()
 
     def raise_failure(self) -> None:
@@ -146,15 +146,15 @@ class Worker[RequestT: WorkRequest](Activity):
     @contextlib.contextmanager
     def next_error(self) -> Iterator[Exception]:
         """Provides the oldest error. The worker is not done until its handler has returned."""
-        error, request = self.errors[0]
+        error, claim = self.errors[0]
         try:
             yield error
         except Exception:
             logger.exception("the error handler of %r failed", self.name)
         finally:
             self.errors.popleft()
-            if request is not None:
-                request.free_abandoned_resources()
+            if claim is not None:
+                claim.free_abandoned_resources()
             self._notify()
 
     def drop_handler(self) -> None:
@@ -164,15 +164,15 @@ class Worker[RequestT: WorkRequest](Activity):
             while self.errors:
                 self._report_error(*self.errors.popleft())
 
-    def end_work(self, request: RequestT, error: BaseException | None) -> None:
-        if request.is_failure(error) and not self._is_expected(request, error):
+    def end_work(self, claim: ClaimT, error: BaseException | None) -> None:
+        if claim.is_failure(error) and not self._is_expected(claim, error):
             failure = error if isinstance(error, Exception) else RuntimeError(f"the work ended with {error!r}")
-            self._report_error(failure, request)
+            self._report_error(failure, claim)
         with self._mutex:
-            self._after_work(request, error)
-            request.has_returned = True
-        self._on_change(request)
-        request.free_abandoned_resources()
+            self._after_work(claim, error)
+            claim.has_returned = True
+        self._on_change(claim)
+        claim.free_abandoned_resources()
 
     def _stop_starting_work(self, state: WorkerState) -> None:
         """Enters DRAINING or STOPPING, unless the worker is already beyond that state."""
@@ -198,19 +198,19 @@ class Worker[RequestT: WorkRequest](Activity):
         """Waits for the work that the stopped worker leaves alone, and enters STOPPING."""
         self._stop_starting_work(WorkerState.STOPPING)
 
-    def _is_expected(self, request: RequestT, error: BaseException | None) -> bool:
+    def _is_expected(self, claim: ClaimT, error: BaseException | None) -> bool:
         """Whether the error is part of normal operation, and needs no report."""
         return False
 
     @abstractmethod
-    def _after_work(self, request: RequestT, error: BaseException | None) -> None:
+    def _after_work(self, claim: ClaimT, error: BaseException | None) -> None:
         """Prepares the next call of the work. It is called under the worker's mutex."""
 
-    def _on_change(self, request: RequestT) -> None:
-        """Called on any thread, possibly under the request's mutex."""
-        if request.loss is not None and not request.is_loss_reported:
-            request.is_loss_reported = True
-            self._report_error(request.loss, request)
+    def _on_change(self, claim: ClaimT) -> None:
+        """Called on any thread, possibly under the claim's mutex."""
+        if claim.loss is not None and not claim.is_loss_reported:
+            claim.is_loss_reported = True
+            self._report_error(claim.loss, claim)
 
     # The thread's side.
 
@@ -230,22 +230,22 @@ class Worker[RequestT: WorkRequest](Activity):
             self._drain()
         finally:
             until = now() + self.timeout
-            for request in self._requests:
-                if not request.wait_for(request.has_work_ended, until - now()) and not request.has_returned:
-                    logger.warning("the work under %r has lost its lock, and still has not returned", request.name)
+            for claim in self._claims:
+                if not claim.wait_for(claim.has_work_ended, until - now()) and not claim.has_returned:
+                    logger.warning("the work under %r has lost its lock, and still has not returned", claim.name)
             self._advance(WorkerState.ENDED)
 
-    def _start_work(self, request: RequestT) -> None:
+    def _start_work(self, claim: ClaimT) -> None:
         with self._mutex:
-            self._requests = [*(each for each in self._requests if not each.has_work_ended()), request]
-            request.add_listener(lambda: self._on_change(request))
+            self._claims = [*(each for each in self._claims if not each.has_work_ended()), claim]
+            claim.add_listener(lambda: self._on_change(claim))
             if self.is_stopping():
-                request.close()
+                claim.close()
             try:
-                self.launch(request)
+                self.launch(claim)
             except RuntimeError:
                 # The event loop has been closed.
-                request.has_returned = True
+                claim.has_returned = True
                 raise
 
     def _record_response(self, response: Response) -> None:
@@ -265,14 +265,14 @@ class Worker[RequestT: WorkRequest](Activity):
         if not is_repeated and not isinstance(error, ClientClosed):
             self._report_error(error)
 
-    def _report_error(self, error: Exception, request: Request | None = None) -> None:
+    def _report_error(self, error: Exception, claim: Claim | None = None) -> None:
         with self._state_mutex:
             self._has_reported = True
             if self.on_error is not None:
-                self.errors.append((error, request))
+                self.errors.append((error, claim))
             else:
                 trace = None if isinstance(error, HoldfastError) else error
-                logger.error("the worker for %r failed: %s", (request or self).name, error, exc_info=trace)
+                logger.error("the worker for %r failed: %s", (claim or self).name, error, exc_info=trace)
             self._notify()
 
     def _wake(self) -> None:
