@@ -8,7 +8,7 @@ import pytest
 import holdfast
 from holdfast._base.thread_cache import ThreadCache
 from holdfast._connections import connector, readiness
-from holdfast._connections.dialer import Handshake
+from holdfast._connections.connector import Handshake
 from holdfast._leases.states import ProtocolState
 from support.pools import break_connections, close_connections, pools_of
 from support.stubs import Request, stay_silent

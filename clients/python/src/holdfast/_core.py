@@ -20,7 +20,9 @@ from ._calls.transport import Transport
 from ._closing import Closing, SessionClosing, Wait, enter_block, wait_until_closed
 from ._errors import HoldfastError, LockLost, logger
 from ._leases.claim import Claim, QueueHandler
+from ._leases.protocol import LockClaim
 from ._leases.session import MemberClaim, SessionClaim
+from ._leases.session_protocol import member_protocol, run_session
 from ._leases.states import ClientState
 from ._leases.tracking.submissions import record_submissions, trace_context
 from ._process import Process
@@ -181,12 +183,12 @@ class BaseClient(BaseLocker):
         return self
 
     def _new_claim(self, name: str, fields: Json, wait: float) -> Claim:
-        return Claim(self._process.transport, name, self._defaults() | fields, wait=wait, timeout=self._timeout)
+        return LockClaim(self._process.transport, name, self._defaults() | fields, wait=wait, timeout=self._timeout)
 
     def _session_claim(self, options: SessionOptions) -> SessionClaim:
         fields = self._defaults() | session_fields(options)
         fields["name"] = fields.pop("owner")
-        return SessionClaim(self._process.transport, fields, timeout=self._timeout)
+        return SessionClaim(self._process.transport, fields, timeout=self._timeout, protocol=run_session)
 
     def _scheduler(self, job: str, cron: str, options: ScheduleOptions) -> Scheduler:
         plan, fields = schedule_fields(cron, options)
@@ -260,7 +262,7 @@ class BaseSession(BaseLocker):
         return self._opener
 
     def _new_claim(self, name: str, fields: Json, wait: float) -> Claim:
-        return MemberClaim(self._session, name, fields, wait=wait)
+        return MemberClaim(self._session, name, fields, wait=wait, protocol=member_protocol)
 
     def _closing(
         self, timeout: Duration | None, *, caller: object, error: BaseException | None = None

@@ -15,23 +15,40 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Generator
+from dataclasses import dataclass, field
 from typing import Any
 
 from .._base.clock import now
 from .._errors import logger
 from .._settings.credential_reader import CredentialReader
 from .._settings.endpoints import Endpoint
-from .dialer import Handshake
 from .http import Connection
 from .readiness import wait_until_readable, wait_until_writable
 
 _BLOCKING_HANDSHAKE_TIMEOUT = 5.0
+# An overdue handshake continues, but no longer counts toward the limit, so that hung ones block nothing.
+_OVERDUE_AFTER = 1.0
 # On macOS and Windows, the truststore package has the operating system verify certificates. Elsewhere, OpenSSL does.
 _HAS_NATIVE_VERIFIER = sys.platform in ("darwin", "win32")
 
 # Waits until the next step is possible. Returns False after the given timeout.
 type Wait = Callable[[float], bool]
 type Steps[T] = Generator[Wait, None, T]
+
+
+@dataclass(eq=False)
+class Handshake:
+    """A lookup, a TCP handshake and a TLS handshake. It belongs to the queue, and outlasts the call that caused it."""
+
+    patience: float
+    began_at: float = field(default_factory=now)
+    address: object = None
+    # The duration of the TCP handshake, which the kernel of a busy node completes without delay.
+    round_trip: float = math.inf
+
+    @property
+    def due_at(self) -> float:
+        return self.began_at + min(_OVERDUE_AFTER, self.patience)
 
 
 class Dial:

@@ -12,18 +12,13 @@ import math
 import threading
 from collections import deque
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from .._base.clock import CLOCK_CHECK_INTERVAL, now, waiting_check_interval
+from .connector import Dial, Handshake
 from .http import Connection
-
-if TYPE_CHECKING:
-    from .connector import Dial
 
 _LIMIT_MIN = 4
 _LIMIT_MAX = 256
-# An overdue handshake continues, but no longer counts toward the limit, so that hung ones block nothing.
-_OVERDUE_AFTER = 1.0
 _JITTER = 0.02
 # A lookup, TCP and TLS 1.2 need this many.
 _ROUND_TRIPS = 4
@@ -46,21 +41,6 @@ class WaitingCall:
     is_first: bool = False
     has_taken_result: bool = False
     woken: threading.Event = field(default_factory=threading.Event)
-
-
-@dataclass(eq=False)
-class Handshake:
-    """A lookup, a TCP handshake and a TLS handshake. It belongs to the queue, and outlasts the call that caused it."""
-
-    patience: float
-    began_at: float = field(default_factory=now)
-    address: object = None
-    # The duration of the TCP handshake, which the kernel of a busy node completes without delay.
-    round_trip: float = math.inf
-
-    @property
-    def due_at(self) -> float:
-        return self.began_at + min(_OVERDUE_AFTER, self.patience)
 
 
 class Dialer:

@@ -27,8 +27,8 @@ from .._base.thread_cache import ThreadCache, are_threads_greenlets
 from .._errors import ClientClosed
 from .._settings.credential_reader import CredentialReader
 from .._settings.endpoints import Endpoint
-from .connector import Connector, Dial
-from .dialer import Dialer, Handshake, WaitingCall
+from .connector import Connector, Dial, Handshake
+from .dialer import Dialer, WaitingCall
 from .http import NETWORK_ERRORS, Connection, HttpResponse
 
 # Concurrent callers beyond this number must keep opening connections, each with its own TLS handshake.

@@ -16,6 +16,7 @@ import copy
 import math
 import sys
 import threading
+from abc import abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from datetime import datetime
@@ -30,7 +31,6 @@ from .activity import Activity, open_activities, waiting_interval
 from .garbage import collector
 from .lease import Lease
 from .outcomes import DONE, is_clean_exit, run_outcome
-from .protocol import LockProtocol, MultiLockProtocol, tokens_in
 from .states import CallerState, ProtocolState, transition
 from .tracking.leftover import BlockWork, Leftover
 
@@ -74,12 +74,18 @@ def open_claims() -> list[Claim]:
     return [activity for activity in open_activities() if isinstance(activity, Claim)]
 
 
+def tokens_in(grant: Json) -> dict[str, int]:
+    return {each["lock"]: each["token"] for each in grant.get("locks", [grant])}
+
+
 def held_locks(claims: Iterable[Claim]) -> list[str]:
     """Returns the names of the locks that the claims may still hold, in order."""
     return sorted({name for claim in claims if claim.may_be_held() for name in claim.names})
 
 
 class Claim(Activity):
+    """A subclass provides the protocol."""
+
     # What a worker requested the lock for.
     partition: int | str | None = None
     planned_at: datetime | None = None
@@ -451,8 +457,11 @@ class Claim(Activity):
             self.work_calls.sleep(self.delay)
             self._run_protocol()
         finally:
-            self.advance(ProtocolState.ENDED)
+            self._end_protocol()
 
+    @abstractmethod
     def _run_protocol(self) -> None:
-        protocol = MultiLockProtocol(self) if "locks" in self.fields else LockProtocol(self)
-        protocol.run()
+        """Makes the calls, on the claim's thread."""
+
+    def _end_protocol(self) -> None:
+        self.advance(ProtocolState.ENDED)

@@ -9,7 +9,6 @@ import queue
 import secrets
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from .._base.clock import now
 from .._base.json_object import Json
@@ -18,13 +17,11 @@ from .._calls.request import Request, Response
 from .._errors import HoldfastError, LockBusy, LockLost, logger
 from .._settings.names import lock_path
 from .activity import background_interval
+from .claim import Claim, tokens_in
 from .lease import deadline_in
 from .renewal import LOST_WORK_WAIT, LeaseProtocol
 from .states import ProtocolState
 from .tracking.idle_threads import IdleTimer
-
-if TYPE_CHECKING:
-    from .claim import Claim
 
 # The duration of one long poll. It is short, so that a waiter notices a silent node before it loses its queue position.
 _POLL = 3.0
@@ -34,8 +31,12 @@ _FIRST_POLL = 0.25
 _WAIT_MAX = 240.0
 
 
-def tokens_in(grant: Json) -> dict[str, int]:
-    return {each["lock"]: each["token"] for each in grant.get("locks", [grant])}
+class LockClaim(Claim):
+    """The claim for a lock or a multi-lock that has a lease of its own."""
+
+    def _run_protocol(self) -> None:
+        protocol = MultiLockProtocol(self) if "locks" in self.fields else LockProtocol(self)
+        protocol.run()
 
 
 class LockProtocol(LeaseProtocol):

@@ -4,18 +4,15 @@ import contextlib
 import math
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from .._base.clock import backoff, now
 from .._base.json_object import Json
 from .._calls.request import Request, Response
 from .._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger
 from .activity import background_interval
+from .claim import Claim
 from .lease import deadline_in
 from .states import ProtocolState
-
-if TYPE_CHECKING:
-    from .claim import Claim
 
 # Leases do not run during an outage, so a grant can outlast its deadline. These limit how long the client waits for the
 # work under a lost lock, how long closing waits for that lock's release, and how long a release is retried.

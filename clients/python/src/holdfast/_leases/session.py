@@ -7,7 +7,8 @@ A member takes the session's mutex under its own. The session therefore never ca
 """
 
 import contextlib
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from typing import Protocol
 
 from .._base.clock import now
 from .._base.json_object import Json
@@ -17,15 +18,25 @@ from .._errors import LockLost, SessionEnded, logger
 from .activity import Activity
 from .claim import Claim, held_locks
 from .lease import MemberLease
-from .session_protocol import MemberProtocol, MultiLockMemberProtocol, SessionProtocol
 from .states import CallerState, ProtocolState
+
+
+class MemberSteps(Protocol):
+    """The two parts of a member's protocol. The member has no thread between them."""
+
+    def acquire(self) -> None: ...
+
+    def give_back(self) -> None: ...
 
 
 class SessionClaim(Claim):
     """Its caller's side finishes by itself, once it is closing and no member relies on it."""
 
-    def __init__(self, transport: Transport, fields: Json, *, timeout: float) -> None:
+    def __init__(
+        self, transport: Transport, fields: Json, *, timeout: float, protocol: Callable[[SessionClaim], None]
+    ) -> None:
         super().__init__(transport, "session", fields, wait=0, timeout=timeout)
+        self._protocol = protocol
         self.id = ""
         # Whether the application has closed the session itself, and not only its client.
         self.releases_manual_locks = False
@@ -195,7 +206,7 @@ class SessionClaim(Claim):
 
     def _run_protocol(self) -> None:
         try:
-            SessionProtocol(self).run()
+            self._protocol(self)
         finally:
             for member in self.activities():
                 member.handover_calls.cancel()
@@ -209,7 +220,15 @@ class MemberClaim(Claim):
     _is_parked = False
     _threads: ThreadCache
 
-    def __init__(self, session: SessionClaim, name: str, fields: Json, *, wait: float) -> None:
+    def __init__(
+        self,
+        session: SessionClaim,
+        name: str,
+        fields: Json,
+        *,
+        wait: float,
+        protocol: Callable[[MemberClaim], MemberSteps],
+    ) -> None:
         if "ttlMs" in fields:
             raise TypeError("a lock in a session has no ttl of its own: pass ttl to the session instead")
         fields = {"owner": session.fields["name"], "session": session.id} | fields
@@ -217,7 +236,8 @@ class MemberClaim(Claim):
         super().__init__(session.transport, name, fields, wait=wait, timeout=session.timeout, lease=lease)
         self.session = session
         self.cluster = session.cluster
-        self._protocol: MemberProtocol | None = None
+        self._new_protocol = protocol
+        self._protocol: MemberSteps | None = None
 
     def start(self, threads: ThreadCache) -> None:
         self._threads = threads
@@ -312,15 +332,17 @@ class MemberClaim(Claim):
         self._give_back()
 
     def _serve(self) -> None:
-        self.advance(ProtocolState.ACQUIRING)
-        self._protocol = MultiLockMemberProtocol(self) if "locks" in self.fields else MemberProtocol(self)
-        try:
-            self.work_calls.sleep(self.delay)
-            self._protocol.acquire()
-        finally:
-            self._is_parked = True
-            if not self.grant or self.has_caller_left():
-                self._give_back()
+        self._protocol = self._new_protocol(self)
+        super()._serve()
+
+    def _run_protocol(self) -> None:
+        assert self._protocol is not None
+        self._protocol.acquire()
+
+    def _end_protocol(self) -> None:
+        self._is_parked = True
+        if not self.grant or self.has_caller_left():
+            self._give_back()
 
     def _give_back(self) -> None:
         with self._state_mutex:

@@ -3,19 +3,17 @@
 import contextlib
 import math
 import secrets
-from typing import TYPE_CHECKING
 
 from .._base.clock import backoff, now
 from .._base.json_object import Json
 from .._calls.request import Request, Response
 from .._errors import HoldfastError, LockLost, ResponseTooLarge, SessionEnded, logger
+from .claim import tokens_in
 from .lease import deadline_in
-from .protocol import LockProtocol, MultiLockProtocol, tokens_in
+from .protocol import LockProtocol, MultiLockProtocol
 from .renewal import LOST_WORK_WAIT, LeaseProtocol
+from .session import MemberClaim, SessionClaim
 from .states import ProtocolState
-
-if TYPE_CHECKING:
-    from .session import MemberClaim, SessionClaim
 
 _WORK_CHECK_INTERVAL = 0.05
 
@@ -27,6 +25,14 @@ def opening_request(fields: Json) -> Request:
 
 def closing_request(session: str, cluster: str | None) -> Request:
     return Request("DELETE", f"/v1/sessions/{session}", cluster=cluster, lane="release")
+
+
+def run_session(session: SessionClaim) -> None:
+    SessionProtocol(session).run()
+
+
+def member_protocol(member: MemberClaim) -> MemberProtocol:
+    return MultiLockMemberProtocol(member) if "locks" in member.fields else MemberProtocol(member)
 
 
 class SessionProtocol(LeaseProtocol):

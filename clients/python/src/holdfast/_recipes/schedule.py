@@ -12,6 +12,7 @@ from .._calls.request import Request, Response
 from .._calls.transport import Transport
 from .._errors import HoldfastError, LockBusy, RunMissed, Unavailable, logger
 from .._leases.failure import GRACE_PERIOD
+from .._leases.protocol import LockClaim
 from .._leases.states import CallerState, WorkerState
 from .worker import WorkClaim, Worker
 
@@ -22,7 +23,7 @@ _REPEAT_AFTER = 1.0
 _LAST_CALL_TIMEOUT = 1.0
 
 
-class RunClaim(WorkClaim):
+class RunClaim(WorkClaim, LockClaim):
     start_by = math.inf
 
     def take(self) -> None:
