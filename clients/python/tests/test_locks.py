@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import gc
 import itertools
+import json
 import os
 import queue
 import re
@@ -17,7 +18,7 @@ from datetime import timedelta
 import pytest
 
 import holdfast
-from support.waiting import TIMEOUT, in_thread
+from support.waiting import TIMEOUT, in_thread, until
 
 pytestmark = pytest.mark.usefixtures("clock")
 
@@ -225,3 +226,16 @@ def test_a_decorated_function_holds_the_lock_during_each_call_in_any_thread(clie
     with pytest.raises(RuntimeError):
         client.current_lock()
     assert operator.is_free(name)
+
+
+def test_a_lock_is_renewed_when_the_node_says_so(serve, clock):
+    def respond(request):
+        assert request.headers["Holdfast-Api"] == "7"
+        lease = {"lock": "a", "token": 1, "validForMs": 600_000, "renewInMs": 7000}
+        request.respond(200, json.dumps(json.loads(request.content) | lease).encode())
+
+    with holdfast.Client(serve(respond).url, ttl=600) as client, client.lock("a") as lock:
+        deadline = lock._claim.lease.deadline
+        clock.advance(7.5)
+        until(lambda: lock._claim.lease.deadline > deadline)
+        assert lock._claim.lease.deadline - deadline == pytest.approx(7.5)

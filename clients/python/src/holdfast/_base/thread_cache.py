@@ -54,7 +54,7 @@ class ThreadCache:
         function = inbox.get()
         while function is not None:
             function()
-            # An idle thread must not keep a request alive.
+            # An idle thread must not keep a claim alive.
             del function
             function = self._next_function(inbox)
 

@@ -22,7 +22,7 @@ from .diagnosis import describe_error, describe_foreign, describe_mismatch
 from .request import Request, Response
 from .routing import Router
 
-OWN_HEADERS = {"Holdfast-Api": "5", "User-Agent": "holdfast-python"}
+OWN_HEADERS = {"Holdfast-Api": "7", "User-Agent": "holdfast-python"}
 _HEDGE_POLL = 0.1
 # Two open attempts are read in turns, because `select` cannot tell a response from other TLS records.
 # An attempt has few turns, because the wakeups of hundreds of hedges would fill the GIL.

@@ -88,9 +88,7 @@ class LeaseProtocol(ABC):
 
     def _extend(self, response: Response) -> None:
         self._claim.extend(deadline_in(response))
-        # Near the maximum hold time a renewal no longer moves the deadline, and the next one would be due at once.
-        ttl = self._lease.ttl
-        self._renew_at = max(self._lease.deadline - ttl * 2 / 3, response.sent_at + ttl / 6)
+        self._renew_at = response.sent_at + response.body["renewInMs"] / 1000
 
     # Releasing.
 
