@@ -95,7 +95,7 @@ export const clientMutants: readonly ClientMutant[] = [
   mutant('repeats work whose release failed', 'outage during release', [protocol, 'or not has_run_out', 'or True']),
   mutant('has no response timeout', 'one of two nodes is silent', [
     call,
-    'due = now() + poll + patience',
+    'due = now() + attempt.poll + patience',
     'due = now() + 3600',
   ]),
   mutant(

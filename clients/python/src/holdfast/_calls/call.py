@@ -20,10 +20,13 @@ from .._settings.credential_reader import CredentialReader
 from .._settings.endpoints import Endpoint
 from .diagnosis import describe_error, describe_foreign, describe_mismatch
 from .request import Request, Response
+from .response_times import ResponseTimes
 from .routing import Router
 
 OWN_HEADERS = {"Holdfast-Api": "7", "User-Agent": "holdfast-python"}
 _HEDGE_POLL = 0.1
+# The response to a longer poll says nothing about the speed of the cluster, and its call is not a new one.
+_SHORT_POLL_MAX = 0.25
 # Two open attempts are read in turns, because `select` cannot tell a response from other TLS records.
 # An attempt has few turns, because the wakeups of hundreds of hedges would fill the GIL.
 _HEDGE_TURNS = 10
@@ -47,6 +50,9 @@ class Attempt:
     credentials: Mapping[str, str] = field(repr=False)
     cluster: str | None
     sent_at: float
+    # How long the node may hold it open before it responds.
+    poll: float
+    may_hedge_early: bool = False
     # These are reused if an overdue response still arrives.
     set_aside: SetAside = field(default_factory=SetAside)
 
@@ -60,11 +66,22 @@ class Call:
 
     A silent node may only be slow, so the first overdue attempt stays open beside the later ones, and the first
     response wins. Such a later attempt is a hedge. A call never has more than two connections.
+
+    The first attempt gets an early hedge if its node has been silent for longer than recent responses explain. That is
+    only a suspicion, so the node is not treated as failed unless the hedge confirms it.
     """
 
     def __init__(
-        self, router: Router, credentials: CredentialReader, request: Request, cancellation: Cancellation
+        self,
+        router: Router,
+        credentials: CredentialReader,
+        response_times: ResponseTimes,
+        request: Request,
+        cancellation: Cancellation,
     ) -> None:
+        # Whether the latest attempt is still open, and has been left for an early hedge.
+        self.needs_early_hedge = False
+        self._response_times = response_times
         self._router = router
         self._credentials = credentials
         self._request = request
@@ -94,6 +111,7 @@ class Call:
         `patience` is the time that a node has to accept a connection, and to respond once the long poll is over.
         """
         self._cancellation.check()
+        self.needs_early_hedge = False
         self.close(keep=1)
         self._timeouts.setdefault(pool.endpoint, 0)
         is_hedge = bool(self._open)
@@ -105,19 +123,27 @@ class Call:
             if idle := pool.take_idle(reserved=self._is_urgent, idle_after=idle_after):
                 # A node or a proxy may have closed an idle connection, which says nothing about its health.
                 with contextlib.suppress(ConnectionError, ssl.SSLEOFError):
-                    return self._wait(self._send(pool, idle, poll, patience), poll, patience)
+                    return self._wait(self._send(pool, idle, poll, patience), patience)
                 self._cancellation.check()
             waiting = WaitingCall(self._is_urgent, patience, until, is_renewal=self._is_renewal)
             obtained = self._wait_for_connection(pool, waiting)
             if isinstance(obtained, Response):
                 return obtained
-            return self._wait(self._send(pool, obtained, poll, patience), poll, patience)
+            return self._wait(self._send(pool, obtained, poll, patience), patience)
         except NETWORK_ERRORS as error:
             self._cancellation.check()
             self._record_cause(pool.endpoint, error)
             if isinstance(error, TimeoutError):
                 self._timeouts[pool.endpoint] += 1
         return self._late_response(patience) if is_hedge and self._open else None
+
+    def confirm_silence(self, late: Pool) -> None:
+        """Treats the attempt that was left for an early hedge as if it had timed out."""
+        for attempt in self._open:
+            if attempt.pool is late:
+                self._record_cause(late.endpoint, TimeoutError("timed out"))
+                self._set_aside(attempt)
+                return
 
     def return_to_slow_pool(self) -> Pool | None:
         """Returns a pool whose handshake has finished after the call had left. The next one may be just as slow."""
@@ -246,7 +272,8 @@ class Call:
             body = request.body(poll) if callable(request.body) else request.body
             credentials = self._credentials.headers(timeout=patience / 4 if self._is_renewal else None)
             cluster = request.cluster or (None if request.method == "GET" else self._router.cluster)
-            attempt = Attempt(pool, connection, credentials, cluster, sent_at=now())
+            attempt = Attempt(pool, connection, credentials, cluster, sent_at=now(), poll=poll)
+            attempt.may_hedge_early = self._may_hedge_early(attempt)
             headers = OWN_HEADERS | credentials
             if cluster is not None:
                 headers["Holdfast-Cluster"] = cluster
@@ -259,6 +286,12 @@ class Call:
         self._open.append(attempt)
         return attempt
 
+    def _may_hedge_early(self, attempt: Attempt) -> bool:
+        """A renewal has time, and should keep its reserved connection for as long as that may work."""
+        is_first = not self._causes and not self._open
+        is_new_call = is_first and not self._is_renewal and attempt.poll <= _SHORT_POLL_MAX
+        return is_new_call and bool(self._router.alternatives_to(attempt.pool))
+
     def _check_silence(self, pool: Pool, connection: Connection) -> None:
         """A proxy without a backend closes each new connection at once, so the retry must go to another address."""
         try:
@@ -268,20 +301,35 @@ class Call:
                 pool.avoid(connection, reserved=self._is_urgent)
             raise
 
-    def _wait(self, attempt: Attempt, poll: float, patience: float) -> Response:
-        due = now() + poll + patience
+    def _wait(self, attempt: Attempt, patience: float) -> Response | None:
+        """Returns None if the attempt needs an early hedge."""
+        due = now() + attempt.poll + patience
         while True:
             is_hedge = len(self._open) > 1
             turn = patience / _HEDGE_TURNS if is_hedge else math.inf
-            if response := self._receive(attempt, min(turn, due - now()), patience):
+            wake_at = min(due, self._early_hedge_time(attempt))
+            if response := self._receive(attempt, min(turn, wake_at - now()), patience):
                 return response
             if is_hedge and (response := self._late_response(patience)):
                 return response
             if now() >= due:
-                # A new connection may only be waiting for a free slot at a gateway.
-                reserved = self._is_urgent or attempt.connection.was_idle
-                attempt.set_aside = attempt.pool.set_aside(attempt.connection, reserved=reserved)
+                self._set_aside(attempt)
                 raise TimeoutError("timed out")
+            if now() >= self._early_hedge_time(attempt):
+                self.needs_early_hedge = True
+                return None
+
+    def _early_hedge_time(self, attempt: Attempt) -> float:
+        """A node that responds to other calls meanwhile is busy, and not silent."""
+        if not attempt.may_hedge_early:
+            return math.inf
+        silent_since = max(attempt.sent_at + attempt.poll, attempt.pool.responded_at)
+        return silent_since + self._response_times.hedge_delay
+
+    def _set_aside(self, attempt: Attempt) -> None:
+        # A new connection may only be waiting for a free slot at a gateway.
+        reserved = self._is_urgent or attempt.connection.was_idle
+        attempt.set_aside = attempt.pool.set_aside(attempt.connection, reserved=reserved)
 
     def _late_response(self, patience: float) -> Response | None:
         # The attempt has already been counted as a failure.
@@ -327,9 +375,17 @@ class Call:
         if reply.status >= 500:
             self._code = str(body["code"])
             raise ValueError(f"{self._code}: {body.get('detail')}")
+        self._record_response_time(attempt, reply)
         if reply.status < 400 and "holdfast-leader" in reply.headers:
             self._router.record_leader(reply.headers["holdfast-leader"])
         return Response(reply.status, body, attempt.sent_at, pool.endpoint, cluster, attempt.credentials)
+
+    def _record_response_time(self, attempt: Attempt, reply: HttpResponse) -> None:
+        moment = now()
+        attempt.pool.responded_at = moment
+        if attempt.poll <= _SHORT_POLL_MAX:
+            held_open = attempt.poll if reply.status == 202 else 0
+            self._response_times.record(moment - attempt.sent_at - held_open)
 
     def _identify_cluster(self, attempt: Attempt, reply: HttpResponse, body: Json) -> str | None:
         """Returns the cluster that has responded, and tells the router. Raises ValueError if it is the wrong one."""

@@ -8,6 +8,7 @@ import functools
 import math
 import random
 import threading
+from collections.abc import Iterable
 
 from .._base.clock import now
 from .._base.thread_cache import ThreadCache
@@ -65,19 +66,22 @@ class Router:
 
     def fail_over(self, failed: Pool) -> None:
         """Moves to the endpoint that has gone longest without a failure."""
-
-        def rank(pool: Pool) -> tuple[bool, float, bool]:
-            is_doubtful = pool.endpoint in self._doubtful
-            must_wait = failed.endpoint in self._doubtful or now() - pool.failed_at < _SKIP_DOUBTFUL
-            return is_doubtful and must_wait, pool.failed_at, is_doubtful
-
         with self._mutex:
             failed.failed_at = now()
             # Concurrent calls fail together, and must not skip the next node.
             if self.current is failed:
-                pools = list(self.pools.values())
-                after = pools.index(failed) + 1
-                self.current = min(pools[after:] + pools[:after], key=rank)
+                self.current = self._successor(failed, self.pools.values())
+
+    def alternatives_to(self, pool: Pool) -> list[Pool]:
+        """Returns the other endpoints that have not asked for a pause."""
+        moment = now()
+        return [other for other in self.pools.values() if other is not pool and other.resume_at <= moment]
+
+    def hedge_target(self, late: Pool) -> Pool:
+        """Returns where the client would go if `late` failed. Other calls stay where they are."""
+        with self._mutex:
+            alternatives = self.alternatives_to(late)
+            return self.current if self.current in alternatives else self._successor(late, alternatives or [late])
 
     def record_leader(self, url: str) -> None:
         """Moves to the leader, which saves a hop in each call, unless its address may lead nowhere."""
@@ -117,6 +121,19 @@ class Router:
                     self._doubtful.discard(endpoint)
                 self._last_response = (endpoint, cluster, members)
         self._refresh_at = now() + _REFRESH_INTERVAL if self._members else math.inf
+
+    def _successor(self, failed: Pool, candidates: Iterable[Pool]) -> Pool:
+        """Of equally good candidates, it returns the next one in the order of the endpoints."""
+        positions = {pool: position for position, pool in enumerate(self.pools.values())}
+        first = positions.get(failed, 0) + 1
+
+        def rank(pool: Pool) -> tuple[bool, float, bool, int]:
+            is_doubtful = pool.endpoint in self._doubtful
+            must_wait = failed.endpoint in self._doubtful or now() - pool.failed_at < _SKIP_DOUBTFUL
+            distance = (positions.get(pool, 0) - first) % len(positions)
+            return is_doubtful and must_wait, pool.failed_at, is_doubtful, distance
+
+        return min(candidates, key=rank)
 
     def _may_follow(self, leader: Endpoint) -> bool:
         pool = self.pools.get(leader)

@@ -23,6 +23,7 @@ from .call import OWN_HEADERS, Call
 from .diagnosis import suspect_path
 from .lanes import Lane
 from .request import Request, Response
+from .response_times import ResponseTimes
 from .routing import Router
 
 _RESPONSE_TIMEOUT = 2.0
@@ -37,6 +38,7 @@ class Transport:
     def __init__(self, router: Router, credentials: CredentialReader) -> None:
         self.router = router
         self.credentials = credentials
+        self._response_times = ResponseTimes()
         self._warned_at: float | None = None
         self._lanes = {lane: Lane() for lane in ("renew", "release")}
 
@@ -46,7 +48,9 @@ class Transport:
         failures = 0
         with (
             self._lanes[request.lane].entered(until, cancellation) if request.lane else contextlib.nullcontext(),
-            contextlib.closing(Call(self.router, self.credentials, request, cancellation)) as call,
+            contextlib.closing(
+                Call(self.router, self.credentials, self._response_times, request, cancellation)
+            ) as call,
         ):
             while True:
                 pause_until = began if request.is_withdrawal and not failures else until
@@ -55,11 +59,11 @@ class Transport:
                 )
                 pool = call.untried_instead_of(preferred) or preferred
                 rounds = failures // len(self.router.pools)
-                # One silent node must not use up all the time. Later rounds wait longer, in case all nodes are slow.
-                patience = min(_RESPONSE_TIMEOUT + min(rounds, 3), max(0.25, (until - now()) / 2))
 
                 self._check_issuer(request)
-                response = call.attempt(pool, patience, until=until)
+                response = call.attempt(pool, _patience(rounds, until=until), until=until)
+                if call.needs_early_hedge:
+                    pool, response = self._hedge_early(call, pool, until=until)
                 self._check_issuer(request)
                 if response and call.settle(response):
                     call.reclaim_connections()
@@ -102,6 +106,16 @@ class Transport:
         except NETWORK_ERRORS as error:
             logger.debug("the event stream from %s failed: %s", pool.endpoint, error)
         self.router.fail_over(pool)
+
+    def _hedge_early(self, call: Call, late: Pool, *, until: float) -> tuple[Pool, Response | None]:
+        """Returns the result of the hedge or of the late attempt, with the pool that it concerns."""
+        other = self.router.hedge_target(late)
+        response = call.attempt(other, _patience(0, until=until), until=until)
+        if response is not None and response.endpoint == late.endpoint:
+            return late, response
+        call.confirm_silence(late)
+        self.router.fail_over(late)
+        return other, response
 
     def _urgent_pool(self, failures: int) -> Pool:
         """Starts where a reserved connection is open, because the failures of other calls do not concern it."""
@@ -154,3 +168,8 @@ class Transport:
         if response.status >= 400:
             raise rejection(response.body)
         return response
+
+
+def _patience(rounds: int, *, until: float) -> float:
+    """One silent node must not use up all the time. Later rounds wait longer, in case all nodes are slow."""
+    return min(_RESPONSE_TIMEOUT + min(rounds, 3), max(0.25, (until - now()) / 2))

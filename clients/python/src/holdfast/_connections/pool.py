@@ -152,6 +152,7 @@ class Pool:
     def __init__(self, endpoint: Endpoint, credentials: CredentialReader, threads: ThreadCache) -> None:
         self.endpoint = endpoint
         self.failed_at = -math.inf
+        self.responded_at = -math.inf
         # The endpoint has asked the client to send less, so only urgent calls use it before this time.
         self.resume_at = -math.inf
         self._connector = Connector(endpoint, credentials)
