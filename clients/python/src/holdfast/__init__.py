@@ -25,8 +25,8 @@ from ._errors import (
     Unavailable,
 )
 from ._leases.claim import QueuePosition
-from ._recipes.election import Leader
 from ._recipes.inspection import Holder, LockInfo, LockSummary, Waiter
+from ._recipes.observer import Leader
 from ._settings.options import HoldOptions, LockOptions, PartitionOptions, RunOptions, ScheduleOptions, SessionOptions
 from ._uninterrupted import uninterrupted
 

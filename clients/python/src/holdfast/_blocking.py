@@ -18,8 +18,9 @@ from ._leases.claim import Claim, QueueHandler, logging_handler_failure
 from ._leases.failure import is_failure
 from ._leases.session import SessionClaim
 from ._leases.states import ClientState
-from ._recipes.election import Campaign, ErrorHandler, Leader, leader_in, leaders
+from ._recipes.election import Campaign, ErrorHandler
 from ._recipes.inspection import LockInfo, LockSummary, lock_pages, read_lock, read_request
+from ._recipes.observer import Leader, leader_in, leaders
 from ._recipes.work_threads import WorkThreads
 from ._recipes.worker import WorkClaim, Worker, current_work
 from ._settings.options import (

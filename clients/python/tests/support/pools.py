@@ -2,7 +2,7 @@
 
 import math
 
-from holdfast._base.cancellation import _shut_down
+from holdfast._base.cancellation import shut_down
 
 
 def pools_of(client):
@@ -13,7 +13,7 @@ def break_connections(client):
     for pool in pools_of(client):
         for stack in pool._idle, pool._reserved, pool._unused:
             for connection, _ in stack._stack:
-                _shut_down(connection.socket)
+                shut_down(connection.socket)
 
 
 def close_connections(client):

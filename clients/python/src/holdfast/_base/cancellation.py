@@ -29,7 +29,7 @@ class Cancellation:
             event.set()
         for in_use in list(self._sockets):
             with contextlib.suppress(OSError):
-                _shut_down(in_use)
+                shut_down(in_use)
 
     def sleep(self, duration: float) -> None:
         sleeper = threading.Lock()
@@ -82,7 +82,8 @@ class ProcessCancellation(Cancellation):
         super().check()
 
 
-def _shut_down(connected: socket.socket) -> None:
+def shut_down(connected: socket.socket) -> None:
+    """Ends the connection for all threads and processes that have its socket."""
     if isinstance(connected, socket.SocketType):
         # SSLSocket.shutdown would also discard the TLS state, which the other thread is using.
         socket.SocketType.shutdown(connected, socket.SHUT_RDWR)

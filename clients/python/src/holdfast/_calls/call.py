@@ -19,11 +19,10 @@ from .._errors import HoldfastError, NameMismatch, ResponseTooLarge, Unavailable
 from .._settings.credential_reader import CredentialReader
 from .._settings.endpoints import Endpoint
 from .diagnosis import describe_error, describe_foreign, describe_mismatch
-from .request import Request, Response
+from .request import OWN_HEADERS, Request, Response, is_denial, parse_object, parse_problem
 from .response_times import ResponseTimes
 from .routing import Router
 
-OWN_HEADERS = {"Holdfast-Api": "7", "User-Agent": "holdfast-python"}
 _HEDGE_POLL = 0.1
 # The response to a longer poll says nothing about the speed of the cluster, and its call is not a new one.
 _SHORT_POLL_MAX = 0.25
@@ -175,7 +174,7 @@ class Call:
         if self._denials:
             # All denied attempts count as one rejection, or as none if another node overrules them.
             self._request.sent -= 1
-        if _is_denial(response.body):
+        if is_denial(response.body):
             self._denials[response.endpoint] = response
             self._denied_at = min(self._denied_at, time.monotonic())
             return False
@@ -440,14 +439,10 @@ def _parse(status: int, content: bytes, request: Request) -> Json | None:
     """Returns None if the response is not from a Holdfast node."""
     if status == 204 and not request.expect:
         return {}
-    with contextlib.suppress(ValueError, RecursionError):
-        body = json.loads(content)
-        if isinstance(body, dict):
-            if status >= 400 and str(body.get("type")).startswith("urn:holdfast:error:") and "code" in body:
-                return body
-            if status in (200, 201, 202) and _is_expected(request, body):
-                return body
-    return None
+    if status >= 400:
+        return parse_problem(content)
+    body = parse_object(content)
+    return body if status in (200, 201, 202) and body is not None and _is_expected(request, body) else None
 
 
 def _is_expected(request: Request, body: Json) -> bool:
@@ -476,7 +471,7 @@ def _is_idle_timeout(reply: HttpResponse, body: Json | None, *, was_pooled: bool
 
 def _is_suspect(reply: HttpResponse, body: Json) -> bool:
     """Whether another node behind the same endpoint might do better."""
-    return reply.status >= 500 or _is_denial(body)
+    return reply.status >= 500 or is_denial(body)
 
 
 def _name_mismatch(request: Request, body: Json) -> NameMismatch | None:
@@ -486,7 +481,3 @@ def _name_mismatch(request: Request, body: Json) -> NameMismatch | None:
     if body.get(kind) in (None, name):
         return None
     return NameMismatch("unreachable", describe_mismatch(kind, requested=name, received=body[kind]))
-
-
-def _is_denial(body: Json) -> bool:
-    return body.get("code") in ("unauthenticated", "forbidden")

@@ -1,5 +1,7 @@
 """The description of a call, and the response that ends it."""
 
+import contextlib
+import json
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Literal
@@ -7,6 +9,8 @@ from typing import Literal
 from .._base.json_object import Json
 from .._settings.endpoints import Endpoint
 from .lanes import LaneName
+
+OWN_HEADERS = {"Holdfast-Api": "7", "User-Agent": "holdfast-python"}
 
 
 @dataclass
@@ -46,3 +50,21 @@ class Response:
     cluster: str | None
     # The key and the extra headers that the attempt carried.
     credentials: Mapping[str, str] = field(repr=False)
+
+
+def parse_object(content: bytes) -> Json | None:
+    with contextlib.suppress(ValueError, RecursionError):
+        body = json.loads(content)
+        if isinstance(body, dict):
+            return body
+    return None
+
+
+def parse_problem(content: bytes) -> Json | None:
+    """Returns the body of an error response, or None if that is not from a Holdfast node."""
+    body = parse_object(content) or {}
+    return body if str(body.get("type")).startswith("urn:holdfast:error:") and "code" in body else None
+
+
+def is_denial(body: Json) -> bool:
+    return body.get("code") in ("unauthenticated", "forbidden")

@@ -6,6 +6,7 @@ after it has reached a member directly: behind a proxy, the members' addresses m
 
 import functools
 import math
+import os
 import random
 import threading
 from collections.abc import Iterable
@@ -59,6 +60,10 @@ class Router:
         self.current = self.pools[random.choice(endpoints)]
         # The ID of the cluster that the client uses, once a node has responded.
         self.cluster: str | None = None
+        # The address of the leader as a node has last named it, whether or not the client can use it.
+        self.leader_url: str | None = None
+        # The process that may use the connections.
+        self.pid = os.getpid()
 
     def close(self) -> None:
         for pool in self.pools.values():
@@ -85,6 +90,7 @@ class Router:
 
     def record_leader(self, url: str) -> None:
         """Moves to the leader, which saves a hop in each call, unless its address may lead nowhere."""
+        self.leader_url = url
         leader = _parse_advertised(url)
         if not self._follow_leader or leader is None or leader == self.current.endpoint:
             return
@@ -92,6 +98,14 @@ class Router:
             with self._mutex:
                 if self._may_follow(leader):
                     self.current = self.pools[leader]
+
+    def pool_at(self, url: str | None) -> Pool | None:
+        """Returns the pool for an address that a node has named, if it is one of the client's endpoints."""
+        endpoint = None if url is None else _parse_advertised(url)
+        return None if endpoint is None else self.pools.get(endpoint)
+
+    def is_doubtful(self, endpoint: Endpoint) -> bool:
+        return endpoint in self._doubtful
 
     def claim_refresh(self) -> bool:
         """Returns True to one caller when the member list is old. That caller should make a call, of any kind."""

@@ -8,18 +8,14 @@ client's own waiters cannot use up a gateway's rate limit.
 """
 
 import contextlib
-import math
 import random
-from collections.abc import Iterator
 
 from .._base.cancellation import Cancellation
 from .._base.clock import backoff, now
-from .._connections.dialer import WaitingCall
-from .._connections.http import CONTENT_BYTES_MAX, NETWORK_ERRORS
 from .._connections.pool import Pool
 from .._errors import LockLost, logger, rejection
 from .._settings.credential_reader import CredentialReader
-from .call import OWN_HEADERS, Call
+from .call import Call
 from .diagnosis import suspect_path
 from .lanes import Lane
 from .request import Request, Response
@@ -27,8 +23,6 @@ from .response_times import ResponseTimes
 from .routing import Router
 
 _RESPONSE_TIMEOUT = 2.0
-# An idle event stream has a heartbeat every three seconds.
-_STREAM_TIMEOUT = 10.0
 # A leader election takes about a second, and is not worth a warning.
 _WARN_AFTER = 3.0
 _WARN_INTERVAL = 60.0
@@ -79,33 +73,6 @@ class Transport:
                     self._warn_of_outage(call.describe_causes())
                 if failures >= len(self.router.pools):
                     cancellation.sleep(self._retry_delay(request, rounds, time_left=until - now()))
-
-    def event_types(self, path: str, cancellation: Cancellation) -> Iterator[str]:
-        """Yields the type of each server-sent event. When the stream ends, the client moves to another node."""
-        pool = self.router.current
-        try:
-            waiting = WaitingCall(is_urgent=False, patience=_RESPONSE_TIMEOUT, until=math.inf)
-            connection = None
-            with pool.queued(waiting):
-                while connection is None:
-                    connection = pool.wait(waiting, cancellation)
-            with contextlib.closing(connection), cancellation.using(connection.socket):
-                connection.check_silence()
-                connection.send("GET", path, OWN_HEADERS | self.credentials.headers())
-                try:
-                    stream = connection.stream(_STREAM_TIMEOUT)
-                except TimeoutError:
-                    pool.avoid(connection, reserved=False)
-                    raise
-                with stream:
-                    if stream.status != 200:
-                        logger.warning("%s responded to GET %s with status %d", pool.endpoint, path, stream.status)
-                    while line := stream.readline(CONTENT_BYTES_MAX):
-                        if line.startswith(b"event:"):
-                            yield line.removeprefix(b"event:").strip().decode()
-        except NETWORK_ERRORS as error:
-            logger.debug("the event stream from %s failed: %s", pool.endpoint, error)
-        self.router.fail_over(pool)
 
     def _hedge_early(self, call: Call, late: Pool, *, until: float) -> tuple[Pool, Response | None]:
         """Returns the result of the hedge or of the late attempt, with the pool that it concerns."""

@@ -61,7 +61,7 @@ class Connection:
 
     def check_silence(self) -> None:
         """Raises a network error if the server has closed the connection, or has written to it without a request."""
-        if self._read(wait=0) is not None:
+        if self.read(wait=0) is not None:
             raise ConnectionResetError("the server ended the connection before the request was sent")
 
     def send(self, method: str, path: str, headers: Mapping[str, str], content: bytes = b"") -> None:
@@ -78,41 +78,16 @@ class Connection:
 
     def receive(self, *, wait: float, read_timeout: float) -> HttpResponse | None:
         """Returns the whole response, or None if it has not begun to arrive within `wait`."""
-        beginning = self._read(wait=wait)
+        beginning = self.read(wait=wait)
         if beginning is None:
             return None
         if simple := parse_simple_response(beginning):
             return simple
-        with self.stream(read_timeout, beginning) as response:
+        with self._begin_response(read_timeout, beginning) as response:
             headers = {name.lower(): response.getheader(name, "") for name in response.headers}
             return HttpResponse(response.status, headers, response.read(CONTENT_BYTES_MAX), response.will_close)
 
-    def stream(self, read_timeout: float, beginning: bytes = b"") -> http.client.HTTPResponse:
-        """Reads the head of a response, of which `beginning` has already arrived. The caller must close the result."""
-        self._set_timeout(read_timeout)
-        response = http.client.HTTPResponse(cast(socket.socket, _ResponseStream(beginning, self.socket)))
-        try:
-            response.begin()
-        except BaseException:
-            response.close()
-            self._clear_tls_errors()
-            raise
-        return response
-
-    def close(self) -> None:
-        self.socket.close()
-
-    def _write(self, data: bytes) -> None:
-        self._set_timeout(0)
-        try:
-            written = self.socket.send(data)
-        except WOULD_BLOCK:
-            written = 0
-        if written < len(data):
-            self._set_timeout(_SEND_TIMEOUT)
-            self.socket.sendall(data[written:])
-
-    def _read(self, *, wait: float) -> bytes | None:
+    def read(self, *, wait: float) -> bytes | None:
         """Returns None if nothing has arrived after `wait`, and no bytes if the server has closed the connection."""
         self._set_timeout(0)
         until = time.monotonic() + wait
@@ -128,6 +103,31 @@ class Connection:
                 raise
             # Only a part of a TLS record has arrived, or a record without data, such as a session ticket.
             wait = until - time.monotonic()
+
+    def close(self) -> None:
+        self.socket.close()
+
+    def _begin_response(self, read_timeout: float, beginning: bytes) -> http.client.HTTPResponse:
+        """Reads the head of a response, of which `beginning` has already arrived. The caller must close the result."""
+        self._set_timeout(read_timeout)
+        response = http.client.HTTPResponse(cast(socket.socket, _ResponseStream(beginning, self.socket)))
+        try:
+            response.begin()
+        except BaseException:
+            response.close()
+            self._clear_tls_errors()
+            raise
+        return response
+
+    def _write(self, data: bytes) -> None:
+        self._set_timeout(0)
+        try:
+            written = self.socket.send(data)
+        except WOULD_BLOCK:
+            written = 0
+        if written < len(data):
+            self._set_timeout(_SEND_TIMEOUT)
+            self.socket.sendall(data[written:])
 
     def _set_timeout(self, timeout: float) -> None:
         if self.socket.gettimeout() != timeout:

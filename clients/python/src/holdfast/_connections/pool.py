@@ -373,6 +373,10 @@ class Pool:
         """Like `set_aside`, for a connection that has failed."""
         self.set_aside(connection, reserved=reserved).close()
 
+    def avoid_address(self, connection: Connection) -> None:
+        """Lets new connections prefer the endpoint's other addresses, and leaves the open ones alone."""
+        self._connector.avoid(connection.address)
+
     def restore(self, set_aside: SetAside) -> None:
         """Reuses the connections of a node that was only slow. Behind a load balancer, the others may be faster."""
         for connection in set_aside.reserved:

@@ -1,33 +1,15 @@
-"""Leader election: when a candidate campaigns again, and how an observer follows the leader."""
+"""Leader election: when a candidate campaigns again."""
 
-import contextlib
-import math
-import urllib.parse
-from collections.abc import Callable, Generator
-from dataclasses import dataclass
-from typing import Any
+from collections.abc import Callable
 
-from .._base.cancellation import Cancellation
 from .._base.clock import backoff, now
-from .._base.json_object import Json
-from .._calls.transport import Transport
 from .._errors import AccessDenied, ClientClosed, HoldfastError, LockLost, logger
 from .._leases.claim import Claim
-from .inspection import read_request
 
 type ErrorHandler = Callable[[Exception], object]
 
 # A campaign that lasted this long was healthy, so the backoff starts over.
 _STABLE_AFTER = 60.0
-
-
-@dataclass(frozen=True)
-class Leader:
-    """The current leader of an election."""
-
-    token: int
-    owner: str | None
-    value: Any
 
 
 class Campaign:
@@ -66,41 +48,3 @@ class Campaign:
         self._began = now()
         self.delay = backoff(self._failures, first=1, longest=8 if is_denied else 32) if self._failures else 0
         return True
-
-
-def leader_in(lock: Json) -> Leader | None:
-    for holder in lock["holders"]:
-        # A lock in cooldown has no leader.
-        if holder["mode"] != "resting":
-            return Leader(holder["token"], holder["owner"], (holder["metadata"] or {}).get("value"))
-    return None
-
-
-def leaders(transport: Transport, name: str, cancellation: Cancellation) -> Generator[Leader | None]:
-    """Yields the current leader and each change, until it is canceled.
-
-    Events only say when to read the lock again. A slow consumer or a broken stream therefore skips to the current
-    leader, and there is no state to resume.
-    """
-    request = read_request(name)
-    events = "/v1/events?" + urllib.parse.urlencode({"lock": name, "state": "false"}, quote_via=urllib.parse.quote)
-
-    def changes() -> Generator[None]:
-        failures = 0
-        while True:
-            # This read also finds a node that responds, and raises if the key is denied.
-            yield
-            for event in transport.event_types(events, cancellation):
-                failures = 0
-                if event not in ("progress", "queued", "left", "reset", "dropped") or transport.router.claim_refresh():
-                    yield
-            failures += 1
-            cancellation.sleep(backoff(failures, first=0.1, longest=5))
-
-    previous: object = object()
-    with contextlib.suppress(ClientClosed), contextlib.closing(changes()) as triggers:
-        for _ in triggers:
-            leader = leader_in(transport.call(request, until=math.inf, cancellation=cancellation).body)
-            if leader != previous:
-                previous = leader
-                yield leader

@@ -26,18 +26,19 @@ class CredentialReader:
     def __init__(self, credentials: Credentials, threads: ThreadCache) -> None:
         initial = credentials.initial_headers
         self.has_headers = bool(initial)
+        self.has_header_files = credentials.has_header_files
         self._credentials = credentials
         self._headers = _Reader("key or headers file", credentials.headers, threads, previous=initial)
         self._context = _Reader("CA or certificate file", credentials.tls_context, threads, previous=None)
 
     def headers(self, *, timeout: float | None = None) -> dict[str, str]:
-        if not self._credentials.has_header_files:
+        if not self.has_header_files:
             return self._credentials.initial_headers
         return self._headers.read(timeout)
 
     def headers_as_of(self, moment: float, *, timeout: float) -> dict[str, str] | None:
         """Returns the result of a read that began at the `time.monotonic()` given or later, or None after a timeout."""
-        if not self._credentials.has_header_files:
+        if not self.has_header_files:
             return self._credentials.initial_headers
         return self._headers.read_since(moment, timeout=timeout)
 
