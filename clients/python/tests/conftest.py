@@ -22,6 +22,7 @@ from holdfast.testing import _end_test
 from support.clock import Clock
 from support.nodes import Operator, SecureNode, run_node, run_secure_node
 from support.postgres import Postgres, run_postgres
+from support.streams import StreamingNode
 from support.stubs import Request, Stub
 from support.waiting import TIMEOUT, in_thread, wait_for_collections
 
@@ -114,7 +115,7 @@ def gate() -> Iterator[threading.Event]:
 @pytest.fixture
 def no_slowness_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keeps a slow machine from causing a warning, for tests that expect an empty log."""
-    monkeypatch.setattr("holdfast._calls.transport._WARN_AFTER", 600)
+    monkeypatch.setattr("holdfast._calls.reachability._OUTAGE_AFTER", 600)
     monkeypatch.setattr("holdfast._recipes.schedule._LAST_CALL_TIMEOUT", 600)
 
 
@@ -143,6 +144,27 @@ def serve() -> Iterator[Callable[[Callable[[Request], None]], Stub]]:
     """A function that starts a stub of a node or gateway."""
     with contextlib.ExitStack() as stubs:
         yield lambda respond: stubs.enter_context(contextlib.closing(Stub(respond)))
+
+
+@pytest.fixture
+def streaming_nodes(serve: Callable[..., Stub], url: str) -> Callable[[int], list[StreamingNode]]:
+    """A function that starts some stubs in front of the shared node."""
+    return lambda count: [StreamingNode(serve, url) for _ in range(count)]
+
+
+@pytest.fixture
+def no_background_calls(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Turns off notices and probes, for tests that count the requests or the handshakes of the application's calls."""
+    monkeypatch.setattr("holdfast._calls.monitor.Monitor.start", lambda _monitor: None)
+    monkeypatch.setattr("holdfast._calls.probes.Prober.run", lambda _prober: None)
+
+
+@pytest.fixture
+def quick_threads(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Makes the client's threads notice at once that a test has advanced the clock."""
+    for module in "_base.clock", "_calls.monitor", "_calls.probes", "_calls.stream_reader":
+        monkeypatch.setattr(f"holdfast.{module}.CLOCK_CHECK_INTERVAL", 0.01)
+    monkeypatch.setattr("holdfast._calls.monitor._LATENESS_INTERVAL", 0.01)
 
 
 @pytest.fixture

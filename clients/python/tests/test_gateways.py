@@ -30,7 +30,8 @@ def test_every_call_has_the_headers_of_the_option_or_else_of_the_variable(
         clock.advance(300)
         until(lambda: lock.remaining() > 300)
         client.inspect(name)
-    assert seen == {(call, expected) for call in ("acquire", "renew", name, "release")}
+        until(lambda: ("notices", expected) in seen)
+    assert seen == {(call, expected) for call in ("acquire", "renew", "notices", name, "release")}
 
 
 @pytest.mark.parametrize(

@@ -228,6 +228,7 @@ def test_a_decorated_function_holds_the_lock_during_each_call_in_any_thread(clie
     assert operator.is_free(name)
 
 
+@pytest.mark.usefixtures("no_background_calls")
 def test_a_lock_is_renewed_when_the_node_says_so(serve, clock):
     def respond(request):
         assert request.headers["Holdfast-Api"] == "7"

@@ -14,7 +14,7 @@ from support.pools import break_connections, close_connections, pools_of
 from support.stubs import Request, stay_silent
 from support.waiting import TIMEOUT, in_thread, until, until_async
 
-pytestmark = pytest.mark.usefixtures("clock")
+pytestmark = pytest.mark.usefixtures("clock", "no_background_calls")
 
 TTL = 600
 # The longest call into C that the manual allows.

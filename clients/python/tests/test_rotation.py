@@ -9,7 +9,7 @@ from holdfast.testing import _end_test
 from support.stubs import stay_silent
 from support.waiting import until
 
-pytestmark = pytest.mark.usefixtures("clock", "in_order")
+pytestmark = pytest.mark.usefixtures("clock", "in_order", "no_background_calls")
 
 TTL = 600
 

@@ -374,7 +374,7 @@ class Closing(_BaseClosing):
             if _is_handing_over(activity):
                 logger.warning("the client closed without releasing %s, which expires after its TTL", activity.subject)
             activity.abandon()
-        self._process.transport.router.close()
+        self._process.transport.close()
         self._process.advance(ClientState.CLOSED)
 
 

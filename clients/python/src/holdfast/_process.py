@@ -35,6 +35,8 @@ class Process(Waitable):
         self._cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
         # The claims that were open, or left to expire, at any step of closing.
         self._closed_claims: set[Claim] = set()
+        # The threads of a client that was never closed must not keep its connections open.
+        weakref.finalize(self, transport.monitor.close).atexit = False
 
     def activities(self) -> list[Activity]:
         with self._mutex:

@@ -9,7 +9,7 @@ import holdfast
 url, name, *omitted = sys.argv[1:]
 clients = [holdfast.Client(url, ttl=600, timeout=600) for _ in range(2)]
 gevent.monkey.patch_all(ssl=False, **dict.fromkeys(omitted, False))
-holdfast._calls.transport._WARN_AFTER = 600
+holdfast._calls.reachability._OUTAGE_AFTER = 600
 for client in clients:
     with client, client.lock(name):
         print("held")

@@ -4,5 +4,5 @@ import sys
 
 import holdfast
 
-holdfast._calls.transport._WARN_AFTER = 600
+holdfast._calls.reachability._OUTAGE_AFTER = 600
 exec(sys.stdin.read(), {})

@@ -37,7 +37,10 @@ class Request(http.server.BaseHTTPRequestHandler):
         self.respond(status, json.dumps({"type": f"urn:holdfast:error:{code}", "code": code}).encode(), headers)
 
     def forward(self, url: str) -> None:
-        """Responds as the node at `url` does, but hides the addresses of the members."""
+        """Responds as the node at `url` does, but hides the addresses of the members, and has no notices."""
+        if self.path == "/v1/notices":
+            self.reject(404, "not_found")
+            return
         with contextlib.closing(http.client.HTTPConnection(url.removeprefix("http://"))) as node:
             node.request(self.command, self.path, self.content or None, dict(self.headers))
             response = node.getresponse()

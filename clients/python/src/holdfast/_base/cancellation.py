@@ -14,6 +14,7 @@ class Cancellation:
 
     def __init__(self) -> None:
         self.is_canceled = False
+        self._is_woken = False
         # Each sleeper blocks on a lock of its own. An `Event` stays locked if a signal handler raises inside `set`.
         self._sleepers: list[threading.Lock] = []
         self._sockets: list[socket.socket] = []
@@ -21,24 +22,30 @@ class Cancellation:
 
     def cancel(self) -> None:
         self.is_canceled = True
-        for sleeper in list(self._sleepers):
-            # An earlier call may have released it.
-            with contextlib.suppress(RuntimeError):
-                sleeper.release()
+        self.wake()
         for event in list(self._waits):
             event.set()
         for in_use in list(self._sockets):
             with contextlib.suppress(OSError):
                 shut_down(in_use)
 
+    def wake(self) -> None:
+        """Ends the current sleep early, or else the next one, and cancels nothing."""
+        self._is_woken = True
+        for sleeper in list(self._sleepers):
+            # An earlier call may have released it.
+            with contextlib.suppress(RuntimeError):
+                sleeper.release()
+
     def sleep(self, duration: float) -> None:
         sleeper = threading.Lock()
         sleeper.acquire()
         self._sleepers.append(sleeper)
         try:
-            if not self.is_canceled and duration > 0:
+            if not (self.is_canceled or self._is_woken) and duration > 0:
                 sleeper.acquire(timeout=duration)
         finally:
+            self._is_woken = False
             self._sleepers.remove(sleeper)
 
     def check(self) -> None:

@@ -12,13 +12,14 @@ from email.utils import parsedate_to_datetime
 from .._base.cancellation import Cancellation
 from .._base.clock import now
 from .._base.json_object import Json
+from .._connections.alarm import Alarm
 from .._connections.dialer import WaitingCall
 from .._connections.http import CONTENT_BYTES_MAX, NETWORK_ERRORS, Connection, HttpResponse
 from .._connections.pool import Pool, SetAside
 from .._errors import HoldfastError, NameMismatch, ResponseTooLarge, Unavailable
 from .._settings.credential_reader import CredentialReader
 from .._settings.endpoints import Endpoint
-from .diagnosis import describe_error, describe_foreign, describe_mismatch
+from .diagnosis import describe_causes, describe_error, describe_foreign, describe_mismatch
 from .request import OWN_HEADERS, Request, Response, is_denial, parse_object, parse_problem
 from .response_times import ResponseTimes
 from .routing import Router
@@ -52,6 +53,8 @@ class Attempt:
     # How long the node may hold it open before it responds.
     poll: float
     may_hedge_early: bool = False
+    # It rings if its node is no longer the leader.
+    alarm: Alarm | None = None
     # These are reused if an overdue response still arrives.
     set_aside: SetAside = field(default_factory=SetAside)
 
@@ -66,8 +69,9 @@ class Call:
     A silent node may only be slow, so the first overdue attempt stays open beside the later ones, and the first
     response wins. Such a later attempt is a hedge. A call never has more than two connections.
 
-    The first attempt gets an early hedge if its node has been silent for longer than recent responses explain. That is
-    only a suspicion, so the node is not treated as failed unless the hedge confirms it.
+    The first attempt gets an early hedge if its node has been silent for longer than recent responses explain. So does
+    an attempt at a leader that a notice has reported as replaced. Either is only a suspicion, so the node is not
+    treated as failed unless the hedge confirms it.
     """
 
     def __init__(
@@ -77,13 +81,18 @@ class Call:
         response_times: ResponseTimes,
         request: Request,
         cancellation: Cancellation,
+        *,
+        expects_notices: bool,
     ) -> None:
         # Whether the latest attempt is still open, and has been left for an early hedge.
         self.needs_early_hedge = False
+        # Whether a gateway has rejected the latest attempt, which says nothing about the nodes.
+        self.is_blocked = False
+        self._expects_notices = expects_notices
         self._response_times = response_times
         self._router = router
         self._credentials = credentials
-        self._request = request
+        self.request = request
         self._cancellation = cancellation
         self._is_urgent = request.lane is not None
         self._is_renewal = request.lane == "renew"
@@ -111,11 +120,12 @@ class Call:
         """
         self._cancellation.check()
         self.needs_early_hedge = False
+        self.is_blocked = False
         self.close(keep=1)
         self._timeouts.setdefault(pool.endpoint, 0)
         is_hedge = bool(self._open)
         # A hedge asks for a prompt response, or a second silent node would go unnoticed for another long poll.
-        poll = min(self._request.poll, _HEDGE_POLL) if is_hedge else self._request.poll
+        poll = min(self.request.poll, _HEDGE_POLL) if is_hedge else self.request.poll
         # A hedge takes only a connection that has worked since the overdue attempt should have had its response.
         idle_after = now() - patience if is_hedge else -math.inf
         try:
@@ -166,14 +176,14 @@ class Call:
 
     def settle(self, response: Response) -> bool:
         """Records a response. Returns True if it ends the call, and False if another node may respond differently."""
-        if mismatch := _name_mismatch(self._request, response.body):
-            if self._request.may_grant:
+        if mismatch := _name_mismatch(self.request, response.body):
+            if self.request.may_grant:
                 raise mismatch
             self._rule_out(response.endpoint, mismatch)
             return False
         if self._denials:
             # All denied attempts count as one rejection, or as none if another node overrules them.
-            self._request.sent -= 1
+            self.request.sent -= 1
         if is_denial(response.body):
             self._denials[response.endpoint] = response
             self._denied_at = min(self._denied_at, time.monotonic())
@@ -196,18 +206,20 @@ class Call:
             return denial
         return denial if now() >= until and self._code == "unreachable" else None
 
-    def describe_causes(self) -> str:
-        return "; ".join(f"{endpoint}: {cause}" for endpoint, cause in self._causes.items())
+    def cause_at(self, endpoint: Endpoint) -> str:
+        return self._causes.get(endpoint, "timed out")
 
     def unavailable(self) -> Unavailable:
-        detail = f"no node completed {self._request.method} {self._request.path} in time ({self.describe_causes()})"
+        detail = (
+            f"no node completed {self.request.method} {self.request.path} in time ({describe_causes(self._causes)})"
+        )
         return Unavailable(self._code, detail)
 
     def reclaim_connections(self) -> None:
         """Leaves an attempt that has lost to its pool. Closing it would cost a slow node another handshake."""
 
         def is_healthy(reply: HttpResponse) -> bool:
-            body = _parse(reply.status, reply.content, self._request)
+            body = _parse(reply.status, reply.content, self.request)
             return body is not None and not _is_suspect(reply, body)
 
         while self._open:
@@ -265,14 +277,14 @@ class Call:
             raise
 
     def _send(self, pool: Pool, connection: Connection, poll: float, patience: float) -> Attempt:
-        request = self._request
+        request = self.request
         try:
             self._check_silence(pool, connection)
             body = request.body(poll) if callable(request.body) else request.body
             credentials = self._credentials.headers(timeout=patience / 4 if self._is_renewal else None)
             cluster = request.cluster or (None if request.method == "GET" else self._router.cluster)
             attempt = Attempt(pool, connection, credentials, cluster, sent_at=now(), poll=poll)
-            attempt.may_hedge_early = self._may_hedge_early(attempt)
+            self._prepare_early_hedge(attempt)
             headers = OWN_HEADERS | credentials
             if cluster is not None:
                 headers["Holdfast-Cluster"] = cluster
@@ -285,11 +297,13 @@ class Call:
         self._open.append(attempt)
         return attempt
 
-    def _may_hedge_early(self, attempt: Attempt) -> bool:
-        """A renewal has time, and should keep its reserved connection for as long as that may work."""
-        is_first = not self._causes and not self._open
-        is_new_call = is_first and not self._is_renewal and attempt.poll <= _SHORT_POLL_MAX
-        return is_new_call and bool(self._router.alternatives_to(attempt.pool))
+    def _prepare_early_hedge(self, attempt: Attempt) -> None:
+        if self._open or not self._router.alternatives_to(attempt.pool):
+            return
+        # A renewal has time, and should keep its reserved connection for as long as that may work.
+        attempt.may_hedge_early = not self._causes and not self._is_renewal and attempt.poll <= _SHORT_POLL_MAX
+        if self._expects_notices:
+            attempt.alarm = attempt.pool.alarm()
 
     def _check_silence(self, pool: Pool, connection: Connection) -> None:
         """A proxy without a backend closes each new connection at once, so the retry must go to another address."""
@@ -307,7 +321,7 @@ class Call:
             is_hedge = len(self._open) > 1
             turn = patience / _HEDGE_TURNS if is_hedge else math.inf
             wake_at = min(due, self._early_hedge_time(attempt))
-            if response := self._receive(attempt, min(turn, wake_at - now()), patience):
+            if response := self._receive(attempt, max(0, min(turn, wake_at - now())), patience):
                 return response
             if is_hedge and (response := self._late_response(patience)):
                 return response
@@ -320,6 +334,8 @@ class Call:
 
     def _early_hedge_time(self, attempt: Attempt) -> float:
         """A node that responds to other calls meanwhile is busy, and not silent."""
+        if attempt.alarm is not None and attempt.alarm.is_ringing:
+            return -math.inf
         if not attempt.may_hedge_early:
             return math.inf
         silent_since = max(attempt.sent_at + attempt.poll, attempt.pool.responded_at)
@@ -340,7 +356,7 @@ class Call:
         """Returns None if the attempt is still open after `wait`. Raises a network error if it must be retried."""
         try:
             with self._cancellation.using(attempt.connection.socket):
-                reply = attempt.connection.receive(wait=wait, read_timeout=patience)
+                reply = attempt.connection.receive(wait=wait, read_timeout=patience, alarm=attempt.alarm)
         except NETWORK_ERRORS as error:
             self._discard(attempt, is_stale=attempt.connection.was_idle and isinstance(error, ConnectionError))
             raise
@@ -349,7 +365,7 @@ class Call:
     def _conclude(self, attempt: Attempt, reply: HttpResponse) -> Response:
         """Ends an attempt that has a response. Raises a network error if the call must be retried."""
         pool = attempt.pool
-        body = _parse(reply.status, reply.content, self._request)
+        body = _parse(reply.status, reply.content, self.request)
         was_pooled = attempt.connection.was_idle or attempt.connection.was_unused
         if _is_idle_timeout(reply, body, was_pooled=was_pooled):
             self._discard(attempt, is_stale=was_pooled)
@@ -357,14 +373,15 @@ class Call:
         if reply.status in (429, 503) and (body is None or body["code"] == "overloaded"):
             pool.resume_at = max(pool.resume_at, now() + _pause(reply.headers.get("retry-after", "")))
         if body is None:
+            self.is_blocked = 400 <= reply.status < 500
             # A gateway's rate limit says nothing about the node behind the connection.
             if reply.status == 429 and not reply.will_close:
                 self._recycle(attempt, reply, body={})
             else:
                 self._discard(attempt)
-            if self._request.may_be_too_large and reply.status == 200 and len(reply.content) >= CONTENT_BYTES_MAX:
+            if self.request.may_be_too_large and reply.status == 200 and len(reply.content) >= CONTENT_BYTES_MAX:
                 raise ResponseTooLarge("too_large", f"the response has more than {CONTENT_BYTES_MAX >> 20} MiB")
-            raise ValueError(describe_foreign(reply, pool.endpoint, self._request.path))
+            raise ValueError(describe_foreign(reply, pool.endpoint, self.request.path))
         try:
             cluster = self._identify_cluster(attempt, reply, body)
         except ValueError:
@@ -391,7 +408,7 @@ class Call:
         cluster = reply.headers.get("holdfast-cluster")
         is_misdirected = body.get("code") == "wrong_cluster"
         if is_misdirected:
-            self._request.sent -= 1
+            self.request.sent -= 1
             # Some proxies strip the header. The ID from the body is sent back in one, so it must be plain text.
             if cluster is None and str(body.get("clusterId", "")).isalnum():
                 cluster = str(body["clusterId"])

@@ -5,6 +5,7 @@ A gateway's response is never quoted, because it may repeat a secret header.
 
 import re
 import ssl
+from collections.abc import Mapping
 
 from .._connections.http import HttpResponse
 from .._settings.endpoints import Endpoint
@@ -18,6 +19,10 @@ _CERTIFICATE_PAGE = re.compile(rb"(?:SSL|TLS|client) certificate", re.IGNORECASE
 # OpenSSL's X509_V_ERR codes for the dates of a certificate, and for its host name or IP address.
 _DATE_ERRORS = (9, 10)
 _NAME_ERRORS = (62, 64)
+
+
+def describe_causes(causes: Mapping[Endpoint, str]) -> str:
+    return "; ".join(f"{endpoint}: {cause}" for endpoint, cause in causes.items())
 
 
 def describe_error(error: Exception) -> str:

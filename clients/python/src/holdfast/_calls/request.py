@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Literal
@@ -35,6 +36,9 @@ class Request:
     is_withdrawal: bool = False
     # Whether a node's response can exceed what the client reads. For other calls, only a foreign server sends one.
     may_be_too_large: bool = False
+    # Whether it only asks if the cluster is ready. A gateway that rejects it is no sign of an outage.
+    is_probe: bool = False
+    attempts_max: float = math.inf
     # The number of attempts that were sent, and may therefore have taken effect.
     sent: int = 0
 

@@ -10,22 +10,23 @@ client's own waiters cannot use up a gateway's rate limit.
 import contextlib
 import random
 
+from .._base.background_thread import BackgroundThread
 from .._base.cancellation import Cancellation
 from .._base.clock import backoff, now
 from .._connections.pool import Pool
-from .._errors import LockLost, logger, rejection
+from .._errors import HoldfastError, LockLost, rejection
 from .._settings.credential_reader import CredentialReader
 from .call import Call
 from .diagnosis import suspect_path
 from .lanes import Lane
+from .monitor import Monitor
 from .request import Request, Response
 from .response_times import ResponseTimes
 from .routing import Router
 
 _RESPONSE_TIMEOUT = 2.0
-# A leader election takes about a second, and is not worth a warning.
-_WARN_AFTER = 3.0
-_WARN_INTERVAL = 60.0
+_PROBE_TIMEOUT = 3.0
+_PROBE_INTERVAL = 1.0
 
 
 class Transport:
@@ -33,18 +34,26 @@ class Transport:
         self.router = router
         self.credentials = credentials
         self._response_times = ResponseTimes()
-        self._warned_at: float | None = None
+        self.monitor = Monitor(router, credentials)
+        self._reachability = self.monitor.reachability
+        self._prober = BackgroundThread("holdfast probes")
         self._lanes = {lane: Lane() for lane in ("renew", "release")}
 
     def call(self, request: Request, *, until: float, cancellation: Cancellation) -> Response:
         """Returns a successful response, raises a rejection, or raises Unavailable once the time `until` has passed."""
         began = now()
         failures = 0
+        call = Call(
+            self.router,
+            self.credentials,
+            self._response_times,
+            request,
+            cancellation,
+            expects_notices=self.monitor.has_started,
+        )
         with (
             self._lanes[request.lane].entered(until, cancellation) if request.lane else contextlib.nullcontext(),
-            contextlib.closing(
-                Call(self.router, self.credentials, self._response_times, request, cancellation)
-            ) as call,
+            contextlib.closing(call),
         ):
             while True:
                 pause_until = began if request.is_withdrawal and not failures else until
@@ -55,7 +64,7 @@ class Transport:
                 rounds = failures // len(self.router.pools)
 
                 self._check_issuer(request)
-                response = call.attempt(pool, _patience(rounds, until=until), until=until)
+                response = self._attempt(call, pool, rounds=rounds, until=until)
                 if call.needs_early_hedge:
                     pool, response = self._hedge_early(call, pool, until=until)
                 self._check_issuer(request)
@@ -67,22 +76,54 @@ class Transport:
                 self.router.fail_over(pool)
                 if denial := call.final_denial(until=until):
                     return self._accept(request, denial)
-                if now() >= until:
+                if now() >= until or failures >= request.attempts_max:
                     raise call.unavailable()
-                if now() - began > _WARN_AFTER:
-                    self._warn_of_outage(call.describe_causes())
                 if failures >= len(self.router.pools):
                     cancellation.sleep(self._retry_delay(request, rounds, time_left=until - now()))
+
+    def close(self) -> None:
+        self.monitor.close()
+        self.router.close()
+
+    def _attempt(self, call: Call, pool: Pool, *, rounds: int, until: float) -> Response | None:
+        """Makes one attempt, and records what it shows about the cluster."""
+        began_at = now()
+        response = call.attempt(pool, _patience(rounds, until=until), until=until)
+        if response is not None:
+            self._reachability.record_response(response)
+        elif not call.needs_early_hedge and not (call.request.is_probe and call.is_blocked):
+            cause = call.cause_at(pool.endpoint)
+            self._reachability.record_failure(pool.endpoint, cause, began_at=began_at, request=call.request)
+            if self._reachability.is_outage:
+                self._prober.run(self._probe_while_needed)
+        return response
 
     def _hedge_early(self, call: Call, late: Pool, *, until: float) -> tuple[Pool, Response | None]:
         """Returns the result of the hedge or of the late attempt, with the pool that it concerns."""
         other = self.router.hedge_target(late)
-        response = call.attempt(other, _patience(0, until=until), until=until)
+        response = self._attempt(call, other, rounds=0, until=until)
         if response is not None and response.endpoint == late.endpoint:
             return late, response
         call.confirm_silence(late)
         self.router.fail_over(late)
         return other, response
+
+    def _probe(self, cancellation: Cancellation, *, attempts_max: float) -> bool:
+        request = Request("GET", "/readyz", expect={"ready": True}, is_probe=True, attempts_max=attempts_max)
+        try:
+            self.call(request, until=now() + _PROBE_TIMEOUT, cancellation=cancellation)
+        except HoldfastError:
+            return False
+        return True
+
+    def _probe_while_needed(self) -> None:
+        """Finds the end of an outage, even if the application makes no further call."""
+        cancellation = self.monitor.cancellation
+        while self._reachability.is_outage:
+            cancellation.sleep(_PROBE_INTERVAL)
+            cancellation.check()
+            if self._reachability.is_outage and now() - self._reachability.failed_at >= _PROBE_INTERVAL:
+                self._probe(cancellation, attempts_max=1)
 
     def _urgent_pool(self, failures: int) -> Pool:
         """Starts where a reserved connection is open, because the failures of other calls do not concern it."""
@@ -114,21 +155,12 @@ class Transport:
             delay = max(delay, pause)
         return min(delay, time_left)
 
-    def _warn_of_outage(self, causes: str) -> None:
-        warned_at = self._warned_at
-        if warned_at is None or now() - warned_at > _WARN_INTERVAL:
-            self._warned_at = now()
-            logger.warning("the cluster is unavailable, and the client keeps trying (%s)", causes)
-
     def _check_issuer(self, request: Request) -> None:
         """Ends a call about a grant of a replaced cluster. In the new one, its token may belong to another holder."""
         if self.router.has_left(request.cluster):
             raise LockLost("the endpoints now belong to a different cluster")
 
     def _accept(self, request: Request, response: Response) -> Response:
-        if self._warned_at is not None:
-            self._warned_at = None
-            logger.info("the cluster is available again")
         if response.body.get("code") == "not_found" and (suspicion := suspect_path(response.endpoint, request.path)):
             detail = f"the node does not know the path {request.path}: {suspicion}"
             raise rejection(response.body | {"detail": detail})

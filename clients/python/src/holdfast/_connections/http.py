@@ -14,6 +14,7 @@ from typing import Any, cast
 
 from .._base.clock import now
 from .._settings.endpoints import Endpoint
+from .alarm import Alarm
 from .readiness import WOULD_BLOCK, wait_until_readable
 
 CONTENT_BYTES_MAX = 16 << 20
@@ -76,9 +77,9 @@ class Connection:
             self._clear_tls_errors()
             raise
 
-    def receive(self, *, wait: float, read_timeout: float) -> HttpResponse | None:
-        """Returns the whole response, or None if it has not begun to arrive within `wait`."""
-        beginning = self.read(wait=wait)
+    def receive(self, *, wait: float, read_timeout: float, alarm: Alarm | None = None) -> HttpResponse | None:
+        """Returns the whole response, or None if it has not begun to arrive within `wait`, or before the alarm."""
+        beginning = self.read(wait=wait, alarm=alarm)
         if beginning is None:
             return None
         if simple := parse_simple_response(beginning):
@@ -87,12 +88,12 @@ class Connection:
             headers = {name.lower(): response.getheader(name, "") for name in response.headers}
             return HttpResponse(response.status, headers, response.read(CONTENT_BYTES_MAX), response.will_close)
 
-    def read(self, *, wait: float) -> bytes | None:
+    def read(self, *, wait: float, alarm: Alarm | None = None) -> bytes | None:
         """Returns None if nothing has arrived after `wait`, and no bytes if the server has closed the connection."""
         self._set_timeout(0)
         until = time.monotonic() + wait
         while True:
-            is_readable = wait > 0 and wait_until_readable(self.socket, wait)
+            is_readable = wait > 0 and wait_until_readable(self.socket, wait, alarm)
             try:
                 return self.socket.recv(_RECEIVE_BYTES)
             except WOULD_BLOCK:

@@ -27,6 +27,7 @@ from .._base.thread_cache import ThreadCache, are_threads_greenlets
 from .._errors import ClientClosed
 from .._settings.credential_reader import CredentialReader
 from .._settings.endpoints import Endpoint
+from .alarm import Alarm
 from .connector import Connector, Dial, Handshake
 from .dialer import Dialer, WaitingCall
 from .http import NETWORK_ERRORS, Connection, HttpResponse
@@ -172,6 +173,7 @@ class Pool:
         self._long_handshakes = threading.Semaphore(_LONG_HANDSHAKES_MAX)
         self._late_readers = threading.Semaphore(_IDLE_CONNECTIONS_MAX)
         self._late_reads = Cancellation()
+        self._alarm: Alarm | None = None
         self._pid = os.getpid()
 
     @property
@@ -185,8 +187,25 @@ class Pool:
     def close(self) -> None:
         """Closes the idle connections. Later calls still work, but do not keep theirs."""
         self._late_reads.cancel()
+        self._alarm = None
         for stack in self._idle, self._reserved, self._unused:
             stack.close()
+
+    def alarm(self) -> Alarm | None:
+        """Returns the alarm for a new attempt, or None if the process has run out of file descriptors."""
+        if (alarm := self._alarm) is not None:
+            return alarm
+        with self._mutex, contextlib.suppress(OSError):
+            self._alarm = self._alarm or Alarm()
+        return self._alarm
+
+    def ring_alarm(self) -> None:
+        """Makes the open attempts at this endpoint late."""
+        with self._mutex:
+            alarm = self._alarm
+            self._alarm = None
+        if alarm is not None:
+            alarm.ring()
 
     # Taking a connection.
 

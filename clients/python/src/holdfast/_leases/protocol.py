@@ -51,7 +51,7 @@ class LockProtocol(LeaseProtocol):
     def run(self) -> None:
         claim = self._claim
         try:
-            with self._recording_failure():
+            with self._recording_failure(), self._monitor.following(self._interest):
                 self._acquire()
                 self._keep_alive()
                 if claim.is_taken:
@@ -102,6 +102,7 @@ class LockProtocol(LeaseProtocol):
         try:
             while (response := self._call(request, until)).status == 202:
                 completed_polls += 1
+                self._monitor.start()
                 claim.record_position(response.body)
                 # Cluster time stops during an outage, so the cluster may consider the wait far from over.
                 if now() > wait_until + 1:
@@ -128,6 +129,7 @@ class LockProtocol(LeaseProtocol):
         """Makes a grant ready to use, and offers it to the caller."""
         grant = response.body
         self._claim.cluster = response.cluster
+        self._interest.names = list(tokens_in(grant).values())
         self._lease.hold_limit = response.sent_at + grant.get("maxValidForMs", math.inf) / 1000
         if grant.get("mustConfirm"):
             self._call(self._token_request("confirm", grant), until)
@@ -159,7 +161,7 @@ class LockProtocol(LeaseProtocol):
         claim = self._claim
         if claim.own_work.is_running() and claim.detect_loss() is None:
             is_idle = self._idle_timer.measure(claim.own_work.unfinished()) >= self._lease.ttl / 2
-            if not is_idle and now() >= self._renew_at:
+            if not is_idle and now() >= self._next_renewal():
                 self._try_to_renew()
         return now() < self._lease.deadline
 

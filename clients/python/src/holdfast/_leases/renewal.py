@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from .._base.clock import backoff, now
 from .._base.json_object import Json
+from .._calls.monitor import Interest
 from .._calls.request import Request, Response
 from .._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger
 from .activity import background_interval
@@ -28,6 +29,8 @@ class LeaseProtocol(ABC):
         self._transport = claim.transport
         self._renew_at = math.inf
         self._renewal_failures = 0
+        self._monitor = claim.transport.monitor
+        self._interest = Interest(claim.work_calls.wake)
 
     @abstractmethod
     def _renew(self, grant: Json, until: float) -> Response:
@@ -62,14 +65,22 @@ class LeaseProtocol(ABC):
     def _keep_alive(self) -> None:
         """Renews the lease until the caller has left or the lease is lost."""
         claim = self._claim
+        has_slept = False
         while not claim.has_caller_left() and claim.detect_loss() is None:
-            if now() >= self._renew_at or self._transport.router.claim_refresh():
+            if has_slept:
+                self._monitor.start()
+            if now() >= self._next_renewal() or self._transport.router.claim_refresh():
                 self._try_to_renew()
             else:
                 interval = min(background_interval(), claim.remaining() or math.inf)
-                claim.work_calls.sleep(min(self._renew_at - now(), interval))
+                claim.work_calls.sleep(min(self._next_renewal() - now(), interval))
+                has_slept = True
+
+    def _next_renewal(self) -> float:
+        return min(self._renew_at, self._interest.renew_at)
 
     def _try_to_renew(self) -> None:
+        self._interest.begin_renewal()
         try:
             self._extend(self._renew(self._claim.grant, self._lease.stop_at))
             self._renewal_failures = 0

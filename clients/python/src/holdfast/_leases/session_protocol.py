@@ -45,7 +45,7 @@ class SessionProtocol(LeaseProtocol):
         self._is_in_doubt = False
 
     def run(self) -> None:
-        with self._recording_failure():
+        with self._recording_failure(), self._monitor.following(self._interest):
             self._open()
             self._keep_alive()
             self._end_members()
@@ -61,6 +61,7 @@ class SessionProtocol(LeaseProtocol):
                 response = self._call(opening_request(session.fields), until)
                 session.id = response.body["session"]
                 session.cluster = response.cluster
+                self._interest.names = [session.id]
                 self._begin_lease(response, until)
                 session.grant = response.body
             except LockLost:
@@ -182,7 +183,7 @@ class MemberProtocol(LockProtocol):
         self._session = member.session
 
     def acquire(self) -> None:
-        with self._recording_failure():
+        with self._recording_failure(), self._monitor.following(self._interest):
             self._acquire()
 
     def give_back(self) -> None:

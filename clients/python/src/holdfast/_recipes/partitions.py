@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from .._base.clock import CLOCK_CHECK_INTERVAL, backoff, check_interval, now
 from .._base.json_object import Json
+from .._calls.monitor import Interest
 from .._calls.request import Request, Response
 from .._calls.transport import Transport
 from .._errors import ClientClosed, HoldfastError, LockLost, NameMismatch, Unavailable, logger, rejection
@@ -197,8 +198,11 @@ class PartitionWorker(Worker[PartitionClaim]):
                 self._survive(error)
                 failures = 1 if isinstance(error, Unavailable) else failures + 1
                 continue
+            interest = Interest(self._wake)
+            interest.names = [self._session.id]
             try:
-                self._send_heartbeats(self._session)
+                with self.transport.monitor.following(interest):
+                    self._send_heartbeats(self._session)
             except LockLost as loss:
                 self._report_error(
                     LockLost(f"the worker of {self.name!r} lost its session: {loss.detail}", loss.details)
@@ -253,6 +257,7 @@ class PartitionWorker(Worker[PartitionClaim]):
                 session.stop_at = self._stop_time(response)
                 failure = ""
                 self._follow(session, response, stopped=body["stopped"])
+                self.transport.monitor.start()
                 self._sleep(response.body["askInMs"] / 1000)
         raise LockLost(f"it was not renewed in time{failure}")
 
