@@ -27,6 +27,7 @@ from ._errors import (
 from ._leases.claim import QueuePosition
 from ._recipes.inspection import Holder, LockInfo, LockSummary, Waiter
 from ._recipes.observer import Leader
+from ._recipes.watch import WatchEvent
 from ._settings.options import HoldOptions, LockOptions, PartitionOptions, RunOptions, ScheduleOptions, SessionOptions
 from ._uninterrupted import uninterrupted
 
@@ -68,6 +69,7 @@ __all__ = [
     "StaleToken",
     "Unavailable",
     "Waiter",
+    "WatchEvent",
     "now",
     "uninterrupted",
 ]

@@ -24,6 +24,7 @@ from ._leases.tracking.leftover import BlockWork, Leftover
 from ._recipes.election import Campaign, ErrorHandler
 from ._recipes.inspection import LockInfo, LockSummary, lock_pages, read_lock, read_request
 from ._recipes.observer import Leader, leader_in, leaders
+from ._recipes.watch import Watch, WatchEvent
 from ._recipes.worker import WorkClaim, Worker, current_work
 from ._settings.options import (
     HoldOptions,
@@ -374,6 +375,12 @@ class AsyncClient(_AsyncLocker, BaseClient):
         while change := await _in_thread(lambda: next(changes, None), cancellation):
             yield change[0]
 
+    def watch(
+        self, name: str | None = None, *, prefix: str | None = None, after: str | None = None, state: bool = True
+    ) -> AsyncGenerator[WatchEvent]:
+        """Yields the events of one lock, or of all locks with a prefix, in order. See `Client.watch`."""
+        return _events_of(self._watch(name, prefix, after=after, state=state))
+
     async def close(self, timeout: Duration | None = None) -> list[str]:
         """Lets scheduled runs finish, cancels all other work, and waits until it has ended. See `Client.close`."""
         await _close(self._closing(timeout, caller=asyncio.current_task()))
@@ -654,6 +661,17 @@ async def _finish(claim: Claim, error: BaseException | None) -> None:
 async def _execute[T](work: Callable[[AsyncLock], Awaitable[T] | T], lock: AsyncLock) -> T:
     result = work(lock)
     return awaited(await result if inspect.isawaitable(result) else result)
+
+
+async def _events_of(watch: Watch) -> AsyncGenerator[WatchEvent]:
+    batches = watch.batches()
+    try:
+        while batch := await _in_thread(lambda: next(batches, None), watch.cancellation):
+            for event in watch.while_open(batch):
+                yield event
+    finally:
+        # It ends the stream even if a thread is still reading it.
+        watch.cancellation.cancel()
 
 
 async def _in_thread[T](call: Callable[[], T], cancellation: Cancellation) -> T:

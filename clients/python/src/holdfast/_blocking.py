@@ -21,6 +21,7 @@ from ._leases.states import ClientState
 from ._recipes.election import Campaign, ErrorHandler
 from ._recipes.inspection import LockInfo, LockSummary, lock_pages, read_lock, read_request
 from ._recipes.observer import Leader, leader_in, leaders
+from ._recipes.watch import WatchEvent
 from ._recipes.work_threads import WorkThreads
 from ._recipes.worker import WorkClaim, Worker, current_work
 from ._settings.options import (
@@ -375,6 +376,17 @@ class Client(_Locker, BaseClient):
     def observe(self, name: str) -> Generator[Leader | None]:
         """Yields the current leader and then each change. It outlasts outages, and ends when the client is closed."""
         return leaders(self._process.transport, name, self._cancellation())
+
+    def watch(
+        self, name: str | None = None, *, prefix: str | None = None, after: str | None = None, state: bool = True
+    ) -> Generator[WatchEvent]:
+        """Yields the events of one lock, or of all locks with a prefix, in order.
+
+        It begins with `reset`, the current state unless `state` is false, and `synced`. With the `id` of an event as
+        `after`, it begins after that event instead. It outlasts outages, and yields another `reset` if it has missed
+        events. It ends when the client is closed, and raises if the cluster rejects it, for example with AccessDenied.
+        """
+        return self._watch(name, prefix, after=after, state=state).events()
 
     def close(self, timeout: Duration | None = None) -> list[str]:
         """Lets scheduled runs finish, ends all waits, asks all other work to stop, and waits until it has.

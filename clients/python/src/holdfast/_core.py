@@ -29,6 +29,7 @@ from ._process import Process
 from ._recipes.inspection import Reader
 from ._recipes.partitions import PartitionWorker
 from ._recipes.schedule import Scheduler
+from ._recipes.watch import Watch, watch_query
 from ._settings.credential_reader import CredentialReader
 from ._settings.credentials import Credentials
 from ._settings.endpoints import parse_endpoints
@@ -231,6 +232,12 @@ class BaseClient(BaseLocker):
 
     def _reader(self, cancellation: Cancellation) -> Reader:
         return lambda request: self._call(request, cancellation)
+
+    def _watch(self, name: str | None, prefix: str | None, *, after: str | None, state: bool) -> Watch:
+        query = watch_query(name, prefix, after=after, state=state)
+        cancellation = self._cancellation()
+        cancellation.check()
+        return Watch(self._process.transport, query, cancellation)
 
     def _closing(self, timeout: Duration | None, *, caller: object, error: BaseException | None = None) -> Closing:
         return Closing(self._process, caller=caller, limit=_closing_limit(timeout), timeout=self._timeout, error=error)

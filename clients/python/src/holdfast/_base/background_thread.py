@@ -17,7 +17,7 @@ class BackgroundThread:
         self._is_requested = False
         self._running = threading.Lock()
 
-    def run(self, function: Callable[[], None]) -> None:
+    def run(self, function: Callable[[], object]) -> None:
         """Calls the function in the thread. If a call is in progress, that one is repeated after it has returned."""
         self._is_requested = True
         if self._running.locked():
@@ -30,7 +30,7 @@ class BackgroundThread:
         with contextlib.suppress(RuntimeError):
             thread.start()
 
-    def _serve(self, function: Callable[[], None]) -> None:
+    def _serve(self, function: Callable[[], object]) -> None:
         with contextlib.suppress(ClientClosed, Forked):
             while self._is_requested and self._running.acquire(blocking=False):
                 try:

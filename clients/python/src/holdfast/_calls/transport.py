@@ -36,6 +36,7 @@ class Transport:
         self._response_times = ResponseTimes()
         self.monitor = Monitor(router, credentials)
         self._reachability = self.monitor.reachability
+        self._refresher = BackgroundThread("holdfast members")
         self._prober = BackgroundThread("holdfast probes")
         self._lanes = {lane: Lane() for lane in ("renew", "release")}
 
@@ -80,6 +81,11 @@ class Transport:
                     raise call.unavailable()
                 if failures >= len(self.router.pools):
                     cancellation.sleep(self._retry_delay(request, rounds, time_left=until - now()))
+
+    def refresh_members(self) -> None:
+        """Makes a call in the background if the list of members is old, for a client that only reads a stream."""
+        if self.router.claim_refresh():
+            self._refresher.run(lambda: self._probe(self.monitor.cancellation, attempts_max=len(self.router.pools)))
 
     def close(self) -> None:
         self.monitor.close()

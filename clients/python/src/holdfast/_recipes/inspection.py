@@ -83,7 +83,7 @@ def read_lock(name: str, read: Reader) -> LockInfo:
     return LockInfo(
         holders=active,
         holder_count=len(active),
-        waiters=tuple(map(_waiter, waiters)),
+        waiters=tuple(map(waiter_from, waiters)),
         waiter_count=len(waiters),
         in_cooldown=len(active) < len(holders),
     )
@@ -124,10 +124,10 @@ def _summary(row: Json, read: Reader) -> LockSummary:
 
 def _active_holders(holders: list[Json]) -> tuple[Holder, ...]:
     """The node lists a cooldown as a holder."""
-    return tuple(_holder(each) for each in holders if each["mode"] != "resting")
+    return tuple(holder_from(each) for each in holders if each["mode"] != "resting")
 
 
-def _holder(holder: Json) -> Holder:
+def holder_from(holder: Json) -> Holder:
     return Holder(
         token=holder["token"],
         owner=holder["owner"],
@@ -140,7 +140,7 @@ def _holder(holder: Json) -> Holder:
     )
 
 
-def _waiter(waiter: Json) -> Waiter:
+def waiter_from(waiter: Json) -> Waiter:
     return Waiter(waiter["owner"], waiter["mode"], waiter["waitedMs"] / 1000, waiter["sequence"], waiter["session"])
 
 

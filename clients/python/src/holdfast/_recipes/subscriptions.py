@@ -35,16 +35,16 @@ class KeyWait:
     def __init__(self, credentials: CredentialReader, subject: str) -> None:
         self._may_change = credentials.has_header_files
         self._subject = subject
-        self._has_worked = False
+        self.has_worked = False
         self._has_warned = False
 
     def record_success(self) -> None:
-        self._has_worked = True
+        self.has_worked = True
         self._has_warned = False
 
     def survive(self, denial: HoldfastError) -> None:
         """Raises the denial, unless the subscription should try again."""
-        if not (denial.code == "unauthenticated" and self._has_worked and self._may_change):
+        if not (denial.code == "unauthenticated" and self.has_worked and self._may_change):
             raise denial
         if not self._has_warned:
             self._has_warned = True
