@@ -3,6 +3,7 @@
 import functools
 import queue
 import threading
+from unittest import mock
 
 import pytest
 
@@ -89,15 +90,15 @@ def test_a_thread_is_not_idle_beside_busy_work(clock, writer):
 
 
 def test_a_partition_keeps_an_idle_thread_until_its_handover_is_due(clock, writer):
-    request = PartitionClaim(None, "shard", {"ttlMs": 30_000}, wait=0, timeout=1)
-    request.has_returned = request.is_moving = True
-    request.own_work = Leftover(frozenset([writer]))
-    request.protocol_state = ProtocolState.HOLDING
-    request.forget_idle_threads()
+    claim = PartitionClaim(mock.Mock(listener=None), "shard", {"ttlMs": 30_000}, wait=0, timeout=1)
+    claim.has_returned = claim.is_moving = True
+    claim.own_work = Leftover(frozenset([writer]))
+    claim.protocol_state = ProtocolState.HOLDING
+    claim.forget_idle_threads()
     clock.advance(20)
-    request.forget_idle_threads()
-    assert request.own_work.is_running()
+    claim.forget_idle_threads()
+    assert claim.own_work.is_running()
 
-    request.protocol_state = ProtocolState.ENDED
-    request.forget_idle_threads()
-    assert request.has_work_ended()
+    claim.protocol_state = ProtocolState.ENDED
+    claim.forget_idle_threads()
+    assert claim.has_work_ended()

@@ -10,6 +10,15 @@ from ._asyncio import AsyncClient, AsyncLock, AsyncSession
 from ._base.clock import now
 from ._blocking import Client, Lock, Running, Session
 from ._blocks import AsyncBlock, AsyncLockBlock, Block, LockBlock
+from ._calls.client_events import (
+    ClientEvent,
+    GrantEvent,
+    LossEvent,
+    RecoveredEvent,
+    ReleaseEvent,
+    RenewalLateEvent,
+    UnreachableEvent,
+)
 from ._core import OnceResult
 from ._errors import (
     AccessDenied,
@@ -44,6 +53,8 @@ __all__ = [
     "Block",
     "Client",
     "ClientClosed",
+    "ClientEvent",
+    "GrantEvent",
     "GuardRequired",
     "HoldOptions",
     "Holder",
@@ -56,9 +67,13 @@ __all__ = [
     "LockLost",
     "LockOptions",
     "LockSummary",
+    "LossEvent",
     "OnceResult",
     "PartitionOptions",
     "QueuePosition",
+    "RecoveredEvent",
+    "ReleaseEvent",
+    "RenewalLateEvent",
     "RunMissed",
     "RunOptions",
     "Running",
@@ -68,6 +83,7 @@ __all__ = [
     "SessionOptions",
     "StaleToken",
     "Unavailable",
+    "UnreachableEvent",
     "Waiter",
     "WatchEvent",
     "now",

@@ -349,6 +349,11 @@ class AsyncClient(_AsyncLocker, BaseClient):
             tasks = _WorkerTasks(self, self._partition_worker(group, partitions, options), work, on_error)
         await tasks.run()
 
+    async def is_reachable(self) -> bool:
+        """Returns whether a node is ready to serve calls. It asks for at most three seconds, and raises nothing."""
+        cancellation = self._cancellation()
+        return await _in_thread(lambda: self._process.transport.is_reachable(cancellation), cancellation)
+
     async def inspect(self, name: str) -> LockInfo:
         """Returns all holders and waiters of a lock."""
         cancellation = self._cancellation()

@@ -361,6 +361,10 @@ class Client(_Locker, BaseClient):
         """
         return self._run_worker(self._partition_worker(group, partitions, options), work, on_error)
 
+    def is_reachable(self) -> bool:
+        """Returns whether a node is ready to serve calls. It asks for at most three seconds, and raises nothing."""
+        return self._process.transport.is_reachable(self._cancellation())
+
     def inspect(self, name: str) -> LockInfo:
         """Returns all holders and waiters of a lock."""
         return read_lock(name, self._reader(self._cancellation()))

@@ -41,6 +41,7 @@ _REPORT_AFTER = 15.0
 _INHERITED_WAIT = 15.0
 # A failure is logged at once if closing has to wait for work, and otherwise only if the releases take this long.
 _SHOW_FAILURE_AFTER = 1.0
+_LISTENER_WAIT = 1.0
 _NAMES_MAX = 5
 
 # The blocks in which the current code runs. The tasks that a block starts inherit them, and the block may await those.
@@ -345,7 +346,7 @@ class Closing(_BaseClosing):
         yield from self._wait_while(_is_manual_lock, manual_until)
         self._abandon_manual_locks()
         yield from self._wait_while(_is_handing_over, min(until, now() + self._timeout))
-        self._end()
+        yield from self._end()
 
     def _begin_drain(self) -> None:
         self._announce_failure()
@@ -369,12 +370,15 @@ class Closing(_BaseClosing):
         for lock in locks:
             lock.abandon()
 
-    def _end(self) -> None:
+    def _end(self) -> Iterator[Wait]:
         for activity in self._process.activities():
             if _is_handing_over(activity):
                 logger.warning("the client closed without releasing %s, which expires after its TTL", activity.subject)
             activity.abandon()
-        self._process.transport.close()
+        transport = self._process.transport
+        transport.close()
+        if transport.listener is not None:
+            yield Wait(transport.listener, transport.listener.has_caught_up, _LISTENER_WAIT)
         self._process.advance(ClientState.CLOSED)
 
 

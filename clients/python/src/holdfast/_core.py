@@ -7,13 +7,15 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Literal
+from typing import Any
 
 from ._base.cancellation import Cancellation
 from ._base.clock import Duration, now, seconds
 from ._base.json_object import Json
 from ._base.thread_cache import ThreadCache
 from ._blocks import decorated_locks
+from ._calls.client_events import Mode
+from ._calls.listener import Listener, ListenerFunction, check_listener
 from ._calls.request import Request
 from ._calls.routing import Router
 from ._calls.transport import Transport
@@ -120,8 +122,9 @@ class BaseClient(BaseLocker):
         follow_members: bool = True,
         follow_leader: bool = True,
         delegates_work: bool = True,
+        listener: ListenerFunction | None = None,
     ) -> None:
-        """Creates a client. It connects when it is first used.
+        """Creates a client. It connects when it is first used, or at once if it has a listener.
 
         Args:
             endpoints: The URLs of all nodes, or of a gateway with any path prefix. Default: HOLDFAST_ENDPOINTS.
@@ -138,7 +141,10 @@ class BaseClient(BaseLocker):
             follow_members: Whether to also use the addresses that the cluster reports for its members.
             follow_leader: Whether to call the leader directly. Otherwise the client stays at a node until it fails.
             delegates_work: Whether an asyncio block may hand work to the threads of tasks that it did not start.
+            listener: A function that receives grants, releases, losses, late renewals and outages, in its own thread.
         """
+        check_listener(listener)
+        self._listener = listener
         self._endpoints = parse_endpoints(endpoints, ca_file=ca_file)
         self._credentials = Credentials(
             self._endpoints,
@@ -160,24 +166,30 @@ class BaseClient(BaseLocker):
         trace_context()
         if self._cancels_blocks:
             record_submissions()
+        if listener is not None:
+            self._start_process()
 
     @property
     def _process(self) -> Process:
-        pid = os.getpid()
-        if pid not in self._processes:
-            threads = ThreadCache()
-            credentials = CredentialReader(self._credentials, threads)
-            router = Router(
-                self._endpoints,
-                credentials,
-                threads,
-                follow_members=self._follow_members,
-                follow_leader=self._follow_leader,
-            )
-            # A child process inherits the state of its parent.
-            state = max((each.state for each in list(self._processes.values())), default=ClientState.OPEN)
-            self._processes.setdefault(pid, Process(Transport(router, credentials), threads, state))
-        return self._processes[pid]
+        return self._processes.get(os.getpid()) or self._start_process()
+
+    def _start_process(self) -> Process:
+        threads = ThreadCache()
+        credentials = CredentialReader(self._credentials, threads)
+        router = Router(
+            self._endpoints,
+            credentials,
+            threads,
+            follow_members=self._follow_members,
+            follow_leader=self._follow_leader,
+        )
+        transport = Transport(router, credentials, None if self._listener is None else Listener(self._listener))
+        # A child process inherits the state of its parent.
+        state = max((each.state for each in list(self._processes.values())), default=ClientState.OPEN)
+        process = self._processes.setdefault(os.getpid(), Process(transport, threads, state))
+        if process.transport is transport and state is ClientState.OPEN:
+            transport.start_listening()
+        return process
 
     @property
     def _client(self) -> BaseClient:
@@ -301,7 +313,7 @@ class BaseLock:
         """The fencing token. Send it to the resource with every write, and every read on which one depends."""
         self.sequence: int | None = grant.get("sequence")
         """The sequence number of the request. Waiters are served in its order. A partition has none."""
-        self.mode: Literal["exclusive", "shared", "permits"] = grant.get("mode", "exclusive")
+        self.mode: Mode = claim.mode
         self.reading_token: int = grant["fence"] + 1 if self.mode == "shared" else self.token
         """The token for a guarded read. It is the same for all concurrent holders of a shared lock."""
         self.run: str | None = grant.get("run")

@@ -19,6 +19,7 @@ from .._connections.pool import Pool
 from .._errors import logger
 from .._settings.credential_reader import CredentialReader
 from .event_parser import ServerEvent
+from .listener import Listener
 from .reachability import Reachability
 from .routing import Router
 from .stream_reader import StreamReader, StreamRejected
@@ -34,6 +35,10 @@ _STABLE_AFTER = 30.0
 _LEADERLESS_MAX = 3.0
 # The range of the random time after which a stream leaves the node to which the calls have moved.
 _MOVE_AFTER = (5.0, 30.0)
+# A stream vouches for the cluster until its next heartbeat is overdue, and briefly beyond a failure or an election.
+_HEARTBEAT_OVERDUE = 4.0
+_DOUBT_AFTER = 1.0
+_LATENESS_INTERVAL = 0.25
 _ADVICE_INTERVAL = 0.25
 # The renewals after the opening of a stream are spread out, to about fifty a second.
 _OPENING_SPREAD = 0.25
@@ -43,8 +48,9 @@ _OPENING_SPREAD_PER_LEASE = 0.02
 class Interest:
     """A wait or a lease, for which the client wants notices. It has no mutex, because all advice may be lost."""
 
-    def __init__(self, wake: Callable[[], None]) -> None:
-        """`wake` is called on the monitor's thread, and must not block."""
+    def __init__(self, *, wake: Callable[[], None], report_lateness: Callable[[], None]) -> None:
+        """The monitor's threads call both functions. The second tells the listener if a renewal is late."""
+        self.report_lateness = report_lateness
         self.began_at = now()
         # The tokens or the session ID by which a notice names the lease. A wait has none.
         self.names: Collection[int | str] = ()
@@ -77,14 +83,18 @@ class _StreamState:
 
 
 class Monitor:
-    def __init__(self, router: Router, credentials: CredentialReader) -> None:
-        self.reachability = Reachability(router)
+    def __init__(self, router: Router, credentials: CredentialReader, listener: Listener | None) -> None:
+        self.reachability = Reachability(router, listener)
+        # Until when the stream shows that the cluster is reachable, so that no probe needs to ask.
+        self.vouches_until = now() + _DOUBT_AFTER
         # Whether notices may arrive, so that an attempt should be ready for them.
         self.has_started = False
         self.cancellation = ProcessCancellation(router.pid)
         self._router = router
         self._reader = StreamReader(router, credentials, self.cancellation, avoids_calls=True)
         self._thread = BackgroundThread("holdfast monitor")
+        self._has_listener = listener is not None
+        self._lateness_thread = BackgroundThread("holdfast late renewals")
         self._interests: set[Interest] = set()
         self._needed_at = -math.inf
         self._leader_url: str | None = None
@@ -97,6 +107,8 @@ class Monitor:
     @contextlib.contextmanager
     def following(self, interest: Interest) -> Iterator[None]:
         self._interests.add(interest)
+        if self._has_listener:
+            self._lateness_thread.run(self._report_late_renewals)
         try:
             yield
         finally:
@@ -115,6 +127,14 @@ class Monitor:
         if os.getpid() == self._router.pid:
             self.cancellation.cancel()
 
+    def _report_late_renewals(self) -> None:
+        """The thread of a late renewal is waiting for its response, and cannot do this."""
+        while interests := self._interests.copy():
+            for interest in interests:
+                interest.report_lateness()
+            self.cancellation.sleep(_LATENESS_INTERVAL)
+            self.cancellation.check()
+
     # Keeping a stream open.
 
     def _serve(self) -> None:
@@ -125,12 +145,15 @@ class Monitor:
                 self._follow_stream()
             except NETWORK_ERRORS as error:
                 logger.debug("the notice stream from %s failed: %s", self._reader.endpoint, error)
+                self.vouches_until = min(self.vouches_until, now() + _DOUBT_AFTER)
                 if _is_rejection(error):
                     self._backoff = _BACKOFF_MAX
                 self._back_off()
 
     def _needed_from(self) -> float:
         """Returns when the oldest interest has lasted long enough, or infinity if there is none."""
+        if self._has_listener:
+            return -math.inf
         return min((interest.began_at for interest in self._interests.copy()), default=math.inf) + _CONNECT_AFTER
 
     def _wait_until_due(self) -> bool:
@@ -163,6 +186,7 @@ class Monitor:
             while True:
                 for notice in notices:
                     self._follow_notice(notice, state)
+                self.vouches_until = min(now() + _HEARTBEAT_OVERDUE, state.leaderless_since + _DOUBT_AFTER)
                 if now() - state.opened_at >= _STABLE_AFTER:
                     self._backoff = _BACKOFF_MIN
                     self._reader.forget_failures()

@@ -8,9 +8,11 @@ import math
 import threading
 
 from .._base.clock import now
-from .._errors import logger
+from .._errors import logger, printable
 from .._settings.endpoints import Endpoint
+from .client_events import RecoveredEvent, UnreachableEvent
 from .diagnosis import describe_causes
+from .listener import Listener
 from .request import Request, Response
 from .routing import Router
 
@@ -18,10 +20,11 @@ _OUTAGE_AFTER = 3.0
 _WARN_INTERVAL = 60.0
 # The cluster may have been available during a longer gap between two failed attempts.
 _GAP_MAX = 2.0
+_RECOVERY_MESSAGE = "the cluster is available again"
 
 
 class Reachability:
-    def __init__(self, router: Router) -> None:
+    def __init__(self, router: Router, listener: Listener | None) -> None:
         self.is_outage = False
         self.succeeded_at = -math.inf
         self.failed_at = -math.inf
@@ -29,6 +32,7 @@ class Reachability:
         # The endpoint of the latest response, and when its attempt was sent.
         self.latest_response: tuple[Endpoint | None, float] = (None, -math.inf)
         self._router = router
+        self._listener = listener
         self._mutex = threading.RLock()
         # The current series of failures.
         self._causes: dict[Endpoint, str] = {}
@@ -74,13 +78,17 @@ class Reachability:
 
     def _report_outage(self) -> None:
         self._warn()
+        if self._listener is not None:
+            self._listener.publish(UnreachableEvent(self._describe_outage()))
 
     def _report_recovery(self) -> None:
-        logger.info("the cluster is available again")
+        logger.info(_RECOVERY_MESSAGE)
+        if self._listener is not None:
+            self._listener.publish(RecoveredEvent(_RECOVERY_MESSAGE))
 
     def _warn(self) -> None:
         self._warned_at = now()
         logger.warning("%s", self._describe_outage())
 
     def _describe_outage(self) -> str:
-        return f"the cluster is unavailable, and the client keeps trying ({describe_causes(self._causes)})"
+        return f"the cluster is unavailable, and the client keeps trying ({printable(describe_causes(self._causes))})"

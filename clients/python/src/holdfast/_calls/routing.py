@@ -107,6 +107,9 @@ class Router:
     def is_doubtful(self, endpoint: Endpoint) -> bool:
         return endpoint in self._doubtful
 
+    def is_refresh_due(self) -> bool:
+        return now() >= self._refresh_at
+
     def claim_refresh(self) -> bool:
         """Returns True to one caller when the member list is old. That caller should make a call, of any kind."""
         # Every held lock asks whenever its thread wakes up. Renewals must not queue for the mutex behind all those.

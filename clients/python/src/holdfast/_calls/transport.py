@@ -14,30 +14,30 @@ from .._base.background_thread import BackgroundThread
 from .._base.cancellation import Cancellation
 from .._base.clock import backoff, now
 from .._connections.pool import Pool
-from .._errors import HoldfastError, LockLost, rejection
+from .._errors import LockLost, rejection
 from .._settings.credential_reader import CredentialReader
 from .call import Call
 from .diagnosis import suspect_path
 from .lanes import Lane
+from .listener import Listener
 from .monitor import Monitor
+from .probes import Prober, is_ready
 from .request import Request, Response
 from .response_times import ResponseTimes
 from .routing import Router
 
 _RESPONSE_TIMEOUT = 2.0
-_PROBE_TIMEOUT = 3.0
-_PROBE_INTERVAL = 1.0
 
 
 class Transport:
-    def __init__(self, router: Router, credentials: CredentialReader) -> None:
+    def __init__(self, router: Router, credentials: CredentialReader, listener: Listener | None) -> None:
         self.router = router
         self.credentials = credentials
+        self.listener = listener
         self._response_times = ResponseTimes()
-        self.monitor = Monitor(router, credentials)
+        self.monitor = Monitor(router, credentials, listener)
         self._reachability = self.monitor.reachability
-        self._refresher = BackgroundThread("holdfast members")
-        self._prober = BackgroundThread("holdfast probes")
+        self._probe_thread = BackgroundThread("holdfast probes")
         self._lanes = {lane: Lane() for lane in ("renew", "release")}
 
     def call(self, request: Request, *, until: float, cancellation: Cancellation) -> Response:
@@ -84,12 +84,27 @@ class Transport:
 
     def refresh_members(self) -> None:
         """Makes a call in the background if the list of members is old, for a client that only reads a stream."""
-        if self.router.claim_refresh():
-            self._refresher.run(lambda: self._probe(self.monitor.cancellation, attempts_max=len(self.router.pools)))
+        if self.router.is_refresh_due():
+            self._start_probes()
+
+    def start_listening(self) -> None:
+        """A listener hears of an outage even if the application makes no call."""
+        if self.listener is not None:
+            self.monitor.start()
+            self._start_probes()
+
+    def is_reachable(self, cancellation: Cancellation) -> bool:
+        if self._reachability.is_outage:
+            self._start_probes()
+            return False
+        return is_ready(self.call, cancellation)
 
     def close(self) -> None:
         self.monitor.close()
         self.router.close()
+
+    def _start_probes(self) -> None:
+        self._probe_thread.run(Prober(self.call, self.router, self.monitor, has_listener=self.listener is not None).run)
 
     def _attempt(self, call: Call, pool: Pool, *, rounds: int, until: float) -> Response | None:
         """Makes one attempt, and records what it shows about the cluster."""
@@ -101,7 +116,7 @@ class Transport:
             cause = call.cause_at(pool.endpoint)
             self._reachability.record_failure(pool.endpoint, cause, began_at=began_at, request=call.request)
             if self._reachability.is_outage:
-                self._prober.run(self._probe_while_needed)
+                self._start_probes()
         return response
 
     def _hedge_early(self, call: Call, late: Pool, *, until: float) -> tuple[Pool, Response | None]:
@@ -113,23 +128,6 @@ class Transport:
         call.confirm_silence(late)
         self.router.fail_over(late)
         return other, response
-
-    def _probe(self, cancellation: Cancellation, *, attempts_max: float) -> bool:
-        request = Request("GET", "/readyz", expect={"ready": True}, is_probe=True, attempts_max=attempts_max)
-        try:
-            self.call(request, until=now() + _PROBE_TIMEOUT, cancellation=cancellation)
-        except HoldfastError:
-            return False
-        return True
-
-    def _probe_while_needed(self) -> None:
-        """Finds the end of an outage, even if the application makes no further call."""
-        cancellation = self.monitor.cancellation
-        while self._reachability.is_outage:
-            cancellation.sleep(_PROBE_INTERVAL)
-            cancellation.check()
-            if self._reachability.is_outage and now() - self._reachability.failed_at >= _PROBE_INTERVAL:
-                self._probe(cancellation, attempts_max=1)
 
     def _urgent_pool(self, failures: int) -> Pool:
         """Starts where a reserved connection is open, because the failures of other calls do not concern it."""

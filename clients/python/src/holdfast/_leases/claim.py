@@ -24,6 +24,7 @@ from datetime import datetime
 from .._base.clock import CLOCK_CHECK_INTERVAL, now
 from .._base.json_object import Json
 from .._base.thread_cache import ThreadCache
+from .._calls.client_events import Mode
 from .._calls.transport import Transport
 from .._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger
 from .._settings.names import lock_path
@@ -31,11 +32,14 @@ from .activity import Activity, open_activities, waiting_interval
 from .garbage import collector
 from .lease import Lease
 from .outcomes import DONE, is_clean_exit, run_outcome
+from .reporter import Reporter
 from .states import CallerState, ProtocolState, transition
 from .tracking.leftover import BlockWork, Leftover
 
 # How long a failed or interrupted acquire waits for its withdrawal, which then continues in the background.
 _WITHDRAWAL_GRACE = 3.0
+# In these states the grant has ended, as far as the application is concerned.
+_AFTER_GRANT = (ProtocolState.RETRYING_RELEASE, ProtocolState.RELEASING_LOST, ProtocolState.ENDED)
 # A successful exit cannot complete a run, because a SIGTERM handler exits in the same way.
 _EXIT_WARNING = (
     "run %r of job %r is not done and can be executed again, because sys.exit() interrupted its work. "
@@ -89,6 +93,8 @@ class Claim(Activity):
     # What a worker requested the lock for.
     partition: int | str | None = None
     planned_at: datetime | None = None
+    # Whether it renews its lease itself, and does not rely on a session.
+    has_own_lease = True
 
     def __init__(
         self, transport: Transport, name: str, fields: Json, *, wait: float, timeout: float, lease: Lease | None = None
@@ -99,6 +105,7 @@ class Claim(Activity):
         # The backoff before the first attempt.
         self.delay = 0.0
         self.on_queued: QueueHandler | None = None
+        self._reporter = None if transport.listener is None else Reporter(transport.listener)
         # The latest position that a node has sent, and the latest that `on_queued` has received.
         self._position: QueuePosition | None = None
         self._reported_position: QueuePosition | None = None
@@ -141,6 +148,16 @@ class Claim(Activity):
     @property
     def names(self) -> list[str]:
         return list(self.fields.get("locks", [self.name]))
+
+    @property
+    def mode(self) -> Mode:
+        mode: Mode = self.grant.get("mode", "exclusive")
+        return mode
+
+    @property
+    def session_id(self) -> str | None:
+        """It is None unless the claim is for a session."""
+        return None
 
     @property
     def is_run(self) -> bool:
@@ -208,6 +225,8 @@ class Claim(Activity):
             self.check()
             self._outer_error_id = id(sys.exception())
             self.caller_state = transition(self.caller_state, to=CallerState.WORKING)
+            if self._reporter is not None:
+                self._reporter.report_grant(self.tokens(), self.mode, backoff=self.delay)
 
     # The caller works.
 
@@ -419,6 +438,8 @@ class Claim(Activity):
     def advance(self, state: ProtocolState) -> None:
         with self._state_mutex:
             self.protocol_state = transition(self.protocol_state, to=state)
+            if self._reporter is not None and state in _AFTER_GRANT:
+                self._reporter.report_end(self.loss)
         # No caller waits for these two states, and each needless wakeup competes for the GIL.
         if state not in (ProtocolState.ACQUIRING, ProtocolState.RELEASING):
             self._notify()
@@ -439,7 +460,19 @@ class Claim(Activity):
             if self.loss is None:
                 details = {"lock": self.name} | loss.details
                 self.loss = LockLost(f"lock {details['lock']!r} is lost: {loss.detail}", details)
+                if self._reporter is not None and not self._outlasts_loss(self.loss):
+                    self._reporter.report_end(self.loss)
                 self._notify()
+
+    def _outlasts_loss(self, loss: LockLost) -> bool:
+        """Whether the grant continues until its work has stopped."""
+        return loss.ended_by == "revoked"
+
+    def report_late_renewal(self) -> None:
+        if self._reporter is not None and self.has_own_lease and now() >= self.lease.late_at:
+            with self._state_mutex:
+                if self.loss is None and self.needs_lease() and now() >= self.lease.late_at:
+                    self._reporter.report_late_renewal(deadline=self.lease.deadline, session=self.session_id)
 
     def detect_loss(self) -> LockLost | None:
         """Checks the clock and the cluster, and returns the loss if there is one."""
@@ -448,6 +481,7 @@ class Claim(Activity):
                 if self.transport.router.has_left(self.cluster):
                     self.lose(LockLost("the endpoints now belong to a different cluster"))
                 elif (expiry := self.lease.expiry()) is not None:
+                    self.report_late_renewal()
                     self.lose(expiry)
             return self.loss
 

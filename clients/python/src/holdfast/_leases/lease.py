@@ -37,6 +37,11 @@ class Lease:
         """The time at which the work must stop."""
         return self.deadline - self.margin
 
+    @property
+    def late_at(self) -> float:
+        """The time from which a renewal counts as late. At the maximum hold time, none can help."""
+        return math.inf if self._is_at_hold_limit() else self.deadline - self.ttl / 3
+
     def extend(self, deadline: float) -> None:
         self.deadline = min(self.hold_limit, deadline)
         self.renewal_failure = None
@@ -45,10 +50,13 @@ class Lease:
         """Returns why the lease has run out, or None while it is valid."""
         if now() < self.stop_at:
             return None
-        if self.hold_limit - self.deadline < self.margin:
+        if self._is_at_hold_limit():
             return LockLost("it reached its maximum hold time", {"endedBy": "max_hold"})
         cause = f" ({self.renewal_failure})" if self.renewal_failure else ""
         return LockLost(f"its lease was not renewed in time{cause}")
+
+    def _is_at_hold_limit(self) -> bool:
+        return self.hold_limit - self.deadline < self.margin
 
 
 class MemberLease(Lease):

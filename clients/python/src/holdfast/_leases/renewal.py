@@ -30,7 +30,7 @@ class LeaseProtocol(ABC):
         self._renew_at = math.inf
         self._renewal_failures = 0
         self._monitor = claim.transport.monitor
-        self._interest = Interest(claim.work_calls.wake)
+        self._interest = Interest(wake=claim.work_calls.wake, report_lateness=claim.report_late_renewal)
 
     @abstractmethod
     def _renew(self, grant: Json, until: float) -> Response:
@@ -67,11 +67,12 @@ class LeaseProtocol(ABC):
         claim = self._claim
         has_slept = False
         while not claim.has_caller_left() and claim.detect_loss() is None:
-            if has_slept:
-                self._monitor.start()
             if now() >= self._next_renewal() or self._transport.router.claim_refresh():
                 self._try_to_renew()
             else:
+                # Starting a thread takes turns of the GIL, so it must not precede a renewal that is due.
+                if has_slept:
+                    self._monitor.start()
                 interval = min(background_interval(), claim.remaining() or math.inf)
                 claim.work_calls.sleep(min(self._next_renewal() - now(), interval))
                 has_slept = True

@@ -59,6 +59,10 @@ class SessionClaim(Claim):
     def names(self) -> list[str]:
         return []
 
+    @property
+    def session_id(self) -> str:
+        return self.id
+
     def tokens(self) -> dict[str, int]:
         return {}
 
@@ -216,6 +220,7 @@ class SessionClaim(Claim):
 class MemberClaim(Claim):
     """A claim for a lock in a session."""
 
+    has_own_lease = False
     # Whether the claim has been granted, and has no thread until its caller leaves.
     _is_parked = False
     _threads: ThreadCache
@@ -275,6 +280,10 @@ class MemberClaim(Claim):
             self.session.is_abandoned = True
         if self.is_taken and self.needs_lease():
             self.session.remove_dependent(self)
+
+    def _outlasts_loss(self, loss: LockLost) -> bool:
+        # A manual lock is often left to its session, and never released.
+        return super()._outlasts_loss(loss) and not self.is_manual()
 
     def freeze_deadline(self) -> None:
         """Keeps the later renewals of the session from extending the lease."""

@@ -18,6 +18,7 @@ from .._errors import ClientClosed, HoldfastError, LockLost, NameMismatch, Unava
 from .._leases.activity import open_activities
 from .._leases.lease import deadline_in, effective_ttl, safety_margin
 from .._leases.outcomes import cause_of
+from .._leases.reporter import late_session
 from .._leases.session_protocol import closing_request, opening_request
 from .._leases.states import ProtocolState
 from .._leases.tracking.idle_threads import IdleTimer
@@ -35,6 +36,7 @@ _PREDECESSOR_CHECK_INTERVAL = 0.05
 class PartitionClaim(WorkClaim):
     """One call of a partition's work. Its thread makes no calls, because the heartbeats renew and release the grant."""
 
+    has_own_lease = False
     # The previous call under the same token, which may have left work in a thread.
     predecessor: WorkClaim | None = None
     # The part of `leftover` that is not in `own_work`, and may be unrelated.
@@ -172,6 +174,8 @@ class Session:
     id: str
     cluster: str | None
     stop_at: float
+    # The value of `stop_at` for which a late renewal was reported.
+    late_stop_at: float = -math.inf
     # The latest claim for each token that the node may still list.
     claims: dict[int, PartitionClaim] = field(default_factory=dict)
 
@@ -198,7 +202,9 @@ class PartitionWorker(Worker[PartitionClaim]):
                 self._survive(error)
                 failures = 1 if isinstance(error, Unavailable) else failures + 1
                 continue
-            interest = Interest(self._wake)
+            interest = Interest(
+                wake=self._wake, report_lateness=functools.partial(self._report_lateness, self._session)
+            )
             interest.names = [self._session.id]
             try:
                 with self.transport.monitor.following(interest):
@@ -218,6 +224,13 @@ class PartitionWorker(Worker[PartitionClaim]):
 
     def _stop_time(self, response: Response) -> float:
         return deadline_in(response) - safety_margin(self._ttl)
+
+    def _report_lateness(self, session: Session) -> None:
+        stop_at = session.stop_at
+        late_at = stop_at + safety_margin(self._ttl) - self.fields["ttlMs"] / 3000
+        if self.transport.listener is not None and late_at <= now() < stop_at and stop_at != session.late_stop_at:
+            session.late_stop_at = stop_at
+            self.transport.listener.publish(late_session(session.id))
 
     def _send_heartbeats(self, session: Session) -> None:
         """Returns when the worker has left. Raises LockLost if the session is lost."""
