@@ -22,7 +22,7 @@ t.test('the wheel works in a fresh environment, and has types', async (t) => {
 
   writeFileSync(join(directory, 'typed.py'), program + read('clients/python/tests/programs/typed_usage.py'))
   const report = await tool(['mypy', '--strict', '--python-executable', python, 'typed.py'], directory)
-  t.match(report, /Unexpected keyword argument "tll".*has no attribute "upper".*Found 2 errors/s)
+  t.match(report, /Unexpected keyword argument "tll".*has no attribute "upper".*Argument "ttl".*Found 3 errors/s)
 })
 
 t.test('pip builds the same wheel from the source distribution', async (t) => {

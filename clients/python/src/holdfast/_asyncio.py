@@ -9,7 +9,7 @@ import threading
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
 from datetime import date
-from typing import Any, Self, Unpack, overload
+from typing import Any, Never, Self, Unpack, overload
 
 from ._base.cancellation import Cancellation
 from ._base.clock import Duration, now
@@ -93,7 +93,7 @@ class AsyncLock(BaseLock):
         self._claim.conclude(must_confirm=True)
 
 
-class _AsyncLocker(BaseLocker):
+class _AsyncLocker[Ttl: Duration](BaseLocker):
     """The methods that a client and a session share."""
 
     def lock(
@@ -102,12 +102,12 @@ class _AsyncLocker(BaseLocker):
         *,
         wait: Duration | None = 60,
         on_queued: QueueHandler | None = None,
-        **options: Unpack[LockOptions],
+        **options: Unpack[LockOptions[Ttl]],
     ) -> AsyncLockBlock[AsyncLock]:
         """Holds the lock during the block. If the lock is lost, the block is canceled and raises LockLost."""
         return AsyncLockBlock(lambda: self._hold(self._claim(name, lock_fields(options), wait, on_queued)))
 
-    def try_lock(self, name: str, **options: Unpack[LockOptions]) -> AsyncLockBlock[AsyncLock]:
+    def try_lock(self, name: str, **options: Unpack[LockOptions[Ttl]]) -> AsyncLockBlock[AsyncLock]:
         """Like `lock`, but does not wait. If the lock is busy, it raises LockBusy, and the block does not run."""
         return self.lock(name, wait=0, **options)
 
@@ -117,7 +117,7 @@ class _AsyncLocker(BaseLocker):
         *,
         wait: Duration | None = 60,
         on_queued: QueueHandler | None = None,
-        **options: Unpack[LockOptions],
+        **options: Unpack[LockOptions[Ttl]],
     ) -> AsyncLock:
         """Acquires the lock until you release it. No task is canceled if it is lost, so watch its `lost` event."""
         return await self._acquire(self._claim(name, lock_fields(options), wait, on_queued))
@@ -128,7 +128,7 @@ class _AsyncLocker(BaseLocker):
         *,
         wait: Duration | None = 60,
         on_queued: QueueHandler | None = None,
-        **options: Unpack[HoldOptions],
+        **options: Unpack[HoldOptions[Ttl]],
     ) -> AsyncLockBlock[AsyncLock]:
         """Like `lock`, for up to 64 exclusive locks that are acquired atomically. The loss of one stops the work."""
         listed = lock_names(names)
@@ -140,7 +140,7 @@ class _AsyncLocker(BaseLocker):
         *,
         wait: Duration | None = 60,
         on_queued: QueueHandler | None = None,
-        **options: Unpack[HoldOptions],
+        **options: Unpack[HoldOptions[Ttl]],
     ) -> AsyncLock:
         """Like `acquire`, for up to 64 exclusive locks that are acquired atomically, and released together."""
         return await self._acquire(self._multi_claim(names, options, wait, on_queued))
@@ -154,7 +154,7 @@ class _AsyncLocker(BaseLocker):
         on_error: ErrorHandler | None = None,
         retry_denied: bool = False,
         on_queued: QueueHandler | None = None,
-        **options: Unpack[HoldOptions],
+        **options: Unpack[HoldOptions[Ttl]],
     ) -> None:
         """Campaigns in an election, and awaits `work` whenever this client becomes the leader."""
         check_work(work)
@@ -219,7 +219,7 @@ class _AsyncLocker(BaseLocker):
         claim.conclude(must_confirm=False)
 
 
-class AsyncSession(_AsyncLocker, BaseSession):
+class AsyncSession(_AsyncLocker[Never], BaseSession):
     """One lease for many locks, which end together. `Session` has the full documentation."""
 
     @property
@@ -237,7 +237,7 @@ class AsyncSession(_AsyncLocker, BaseSession):
         return await _await(self._wait_closed(timeout, caller=asyncio.current_task()))
 
 
-class AsyncClient(_AsyncLocker, BaseClient):
+class AsyncClient(_AsyncLocker[Duration], BaseClient):
     """The asyncio counterpart of `Client`, whose methods are documented in full. It is not bound to one event loop."""
 
     _cancels_blocks = True

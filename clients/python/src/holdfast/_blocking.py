@@ -7,7 +7,7 @@ import math
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import date
-from typing import Any, Self, Unpack
+from typing import Any, Never, Self, Unpack
 
 from ._base.clock import Duration
 from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
@@ -128,7 +128,7 @@ class Running:
             raise
 
 
-class _Locker(BaseLocker):
+class _Locker[Ttl: Duration](BaseLocker):
     """The methods that a client and a session share."""
 
     def lock(
@@ -137,7 +137,7 @@ class _Locker(BaseLocker):
         *,
         wait: Duration | None = 60,
         on_queued: QueueHandler | None = None,
-        **options: Unpack[LockOptions],
+        **options: Unpack[LockOptions[Ttl]],
     ) -> LockBlock[Lock]:
         """Acquires the lock, renews it in the background, and releases it when the block ends.
 
@@ -147,7 +147,7 @@ class _Locker(BaseLocker):
         """
         return LockBlock(lambda: self._hold(self._claim(name, lock_fields(options), wait, on_queued)))
 
-    def try_lock(self, name: str, **options: Unpack[LockOptions]) -> LockBlock[Lock]:
+    def try_lock(self, name: str, **options: Unpack[LockOptions[Ttl]]) -> LockBlock[Lock]:
         """Like `lock`, but does not wait. If the lock is busy, it raises LockBusy, and the block does not run."""
         return self.lock(name, wait=0, **options)
 
@@ -157,7 +157,7 @@ class _Locker(BaseLocker):
         *,
         wait: Duration | None = 60,
         on_queued: QueueHandler | None = None,
-        **options: Unpack[LockOptions],
+        **options: Unpack[LockOptions[Ttl]],
     ) -> Lock:
         """Acquires the lock, and renews it until you call its `release`. Closing the client does not release it."""
         return self._acquire(self._claim(name, lock_fields(options), wait, on_queued))
@@ -168,7 +168,7 @@ class _Locker(BaseLocker):
         *,
         wait: Duration | None = 60,
         on_queued: QueueHandler | None = None,
-        **options: Unpack[HoldOptions],
+        **options: Unpack[HoldOptions[Ttl]],
     ) -> LockBlock[Lock]:
         """Like `lock`, for up to 64 exclusive locks that are acquired atomically. The loss of one stops the work."""
         listed = lock_names(names)
@@ -180,7 +180,7 @@ class _Locker(BaseLocker):
         *,
         wait: Duration | None = 60,
         on_queued: QueueHandler | None = None,
-        **options: Unpack[HoldOptions],
+        **options: Unpack[HoldOptions[Ttl]],
     ) -> Lock:
         """Like `acquire`, for up to 64 exclusive locks that are acquired atomically, and released together."""
         return self._acquire(self._multi_claim(names, options, wait, on_queued))
@@ -194,7 +194,7 @@ class _Locker(BaseLocker):
         on_error: ErrorHandler | None = None,
         retry_denied: bool = False,
         on_queued: QueueHandler | None = None,
-        **options: Unpack[HoldOptions],
+        **options: Unpack[HoldOptions[Ttl]],
     ) -> None:
         """Campaigns in an election, and calls `work` whenever this client becomes the leader.
 
@@ -254,7 +254,7 @@ class _Locker(BaseLocker):
         claim.conclude(must_confirm=False)
 
 
-class Session(_Locker, BaseSession):
+class Session(_Locker[Never], BaseSession):
     """One lease for many locks, which end together. Threads can share it."""
 
     @property
@@ -276,7 +276,7 @@ class Session(_Locker, BaseSession):
         return _wait_for(self._wait_closed(timeout, caller=threading.current_thread()))
 
 
-class Client(_Locker, BaseClient):
+class Client(_Locker[Duration], BaseClient):
     """A client of a Holdfast cluster. Threads can share it, and a child process can keep using it after a fork."""
 
     def __enter__(self) -> Self:

@@ -90,7 +90,7 @@ class BaseLocker(ABC):
         return claim
 
     def _multi_claim(
-        self, names: Iterable[str], options: HoldOptions, wait: Duration | None, on_queued: QueueHandler | None
+        self, names: Iterable[str], options: HoldOptions[Any], wait: Duration | None, on_queued: QueueHandler | None
     ) -> Claim:
         listed = lock_names(names)
         return self._claim(listed[0], hold_fields(options) | {"locks": listed}, wait, on_queued)

@@ -1,4 +1,4 @@
-"""Uses the installed package as a typed application does. mypy must report only the two mistakes."""
+"""Uses the installed package as a typed application does. mypy must report only the three mistakes."""
 
 import holdfast
 
@@ -23,3 +23,6 @@ def make_mistakes() -> None:
     client.acquire("a", tll=3)
     with client.try_lock("a") as lock:
         print(lock.token.upper())
+    with client.session(ttl=5) as session:
+        session.acquire("a", shared=True, max_hold=5)
+        session.acquire("a", ttl=5)

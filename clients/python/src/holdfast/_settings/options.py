@@ -18,10 +18,10 @@ _TEN_YEARS = 3650 * 86_400
 _PARTITIONS_MAX = 1000
 
 
-class HoldOptions(TypedDict, total=False):
-    """The options of every call that acquires a lock."""
+class HoldOptions[Ttl = Duration](TypedDict, total=False):
+    """The options of every call that acquires a lock. In a session, whose locks have no TTL, `Ttl` is `Never`."""
 
-    ttl: Duration
+    ttl: Ttl
     """How long the lock outlives a crashed holder. Default: the client's `ttl`."""
     max_hold: Duration | None
     """The grant ends after this time, regardless of renewals."""
@@ -35,7 +35,7 @@ class HoldOptions(TypedDict, total=False):
     """JSON data of up to 4 KiB that other clients can read."""
 
 
-class LockOptions(HoldOptions, total=False):
+class LockOptions[Ttl = Duration](HoldOptions[Ttl], total=False):
     """The options of `lock`, `try_lock` and `acquire`."""
 
     shared: bool
@@ -127,14 +127,14 @@ def wait_seconds(wait: Duration | None) -> float:
     return math.inf if wait is None else seconds("wait", wait, maximum=math.inf)
 
 
-def lock_fields(options: LockOptions) -> Json:
+def lock_fields(options: LockOptions[Any]) -> Json:
     if options.get("shared") and options.get("limit") is not None:
         raise ValueError("shared and limit cannot be combined: a lock is either a read-write lock or a semaphore")
     mode = "shared" if options.get("shared") else None
     return _fields(options, LockOptions, mode=mode, limit=options.get("limit"), permits=options.get("permits"))
 
 
-def hold_fields(options: HoldOptions) -> Json:
+def hold_fields(options: HoldOptions[Any]) -> Json:
     return _fields(options, HoldOptions)
 
 
@@ -222,7 +222,7 @@ def partition_fields(partitions: int | Iterable[str], options: PartitionOptions)
     )
 
 
-def election_fields(value: object, options: HoldOptions) -> Json:
+def election_fields(value: object, options: HoldOptions[Any]) -> Json:
     if "value" in (options.get("metadata") or {}):
         raise ValueError("the metadata of a leader cannot have the field 'value': pass it as the option value")
     return _fields(options, HoldOptions, metadata=with_value(options.get("metadata"), value))
