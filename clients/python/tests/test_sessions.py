@@ -80,6 +80,14 @@ def test_a_lock_in_a_session_cannot_have_a_ttl(session, name):
         session.lock(name, ttl=5)
 
 
+def test_a_session_that_an_operator_has_closed_names_that_cause(client, clock, operator):
+    with pytest.raises(holdfast.LockLost, match="is lost: it was closed by an operator"), client.session() as session:
+        operator.call("DELETE", f"/v1/sessions/{session.id}")
+        clock.advance(TTL / 2)
+        assert session.lost.wait()
+
+
+@pytest.mark.usefixtures("no_background_calls")
 def test_one_thread_and_one_call_renew_all_locks(proxied, gateway, clock, name):
     locks = [proxied.acquire(f"{name}/{number}") for number in range(50)]
     until(lambda: not any(name in thread.name for thread in threading.enumerate()))

@@ -101,9 +101,16 @@ class SessionClaim(Claim):
                 details = loss.details | {"session": self.id}
                 if details.get("revoked"):
                     details["endedBy"] = "revoked"
-                self.loss = LockLost(f"{self.subject} is lost: {loss.detail}", details)
+                self.loss = LockLost(f"{self.subject} is lost: {self._cause_of(loss)}", details)
                 self.work_calls.cancel()
                 self._notify()
+
+    def _cause_of(self, loss: LockLost) -> str:
+        """A node says only that a session has ended. Before its deadline, it cannot have expired."""
+        has_ended = loss.details.get("code") == "session_ended" and not loss.details.get("revoked")
+        if has_ended and now() < self.lease.deadline:
+            return "it was closed by an operator or another client"
+        return loss.detail
 
     # The members come and go.
 
