@@ -26,6 +26,15 @@ DURATION_OPTIONS = {
     "jitterMs": "jitter",
     "startDeadlineMs": "start_deadline",
 }
+EVENT_KINDS = {
+    "GrantEvent": "grant",
+    "ReleaseEvent": "release",
+    "LossEvent": "loss",
+    "RenewalLateEvent": "renewal_late",
+    "UnreachableEvent": "unreachable",
+    "RecoveredEvent": "recovered",
+}
+STREAM_FEATURES = ("notices", "tryLock", "withLocks", "observe", "watch", "listener")
 
 
 class WorkFailure(Exception):
@@ -72,22 +81,32 @@ class Cell:
     # The future of each session, by its client and name.
     sessions = {}
     recipes = ("acquire", "withLock", "once", "lead")
+    blocks = ("withLock", "tryLock", "withLocks")
     workers = ("schedule", "partitions")
     features: tuple[str, ...] = (*workers, "environment", "closeInside", "sessions", "sequence", "inspect")
+    features += STREAM_FEATURES
     without: tuple[str, ...] = ()
 
     def __init__(self, start):
         self.cell, self.recipe, self.name = start["cell"], start["recipe"], start["lock"]
         self.reports_messages = self.recipe in self.workers or "environment" in start
         endpoint = start.get("endpoint")
+        options = client_options(start) | ({"listener": self.report_heard} if self.recipe == "listen" else {})
         try:
-            self.client = self.clients[endpoint] = self.clients.get(endpoint) or self.connect(start)
+            self.client = self.clients[endpoint] = self.clients.get(endpoint) or self.connect(start, options)
         except ValueError as error:
             self.report_error(error, "settled")
             return
         if self.recipe in ("inspect", "list"):
             self.spawn(self.read)
             return
+        if self.recipe == "listen":
+            self.report("listening")
+            return
+        if self.recipe in ("observe", "watch"):
+            self.subscribe(start)
+            return
+        self.names = start.get("locks")
         self.ttl = start["ttlMs"] / 1000
         self.options = {"max_hold": start.get("maxHoldMs", 0) / 1000 or None}
         self.session, self.opens_session = None, False
@@ -117,9 +136,25 @@ class Cell:
             self.options["on_error"] = self.report_error
         self.spawn(self.run)
 
+    def block(self, locker):
+        if self.recipe == "withLocks":
+            return locker.lock_all(self.names, **self.options)
+        method = locker.try_lock if self.recipe == "tryLock" else locker.lock
+        return method(self.name, **self.mode, **self.options)
+
+    def subscribe(self, start):
+        if self.recipe == "observe":
+            items, report = self.client.observe(self.name), self.report_leader
+        else:
+            selection = {"prefix" if start.get("prefix") else "name": self.name}
+            items, report = self.client.watch(**selection, after=start.get("after")), self.report_event
+        self.spawn(lambda: self.follow(items, report))
+
     def obey(self, line):
         command, token = line["command"], line.get("token")
-        if command == "check":
+        if command == "check" and self.recipe == "listen":
+            self.spawn(self.probe)
+        elif command == "check":
             # The release of a canceled asyncio block waits for the end of every thread that has asked.
             in_thread(lambda: self.report("checked", self.locks[token], held=self.locks[token].remaining() > 0))
         elif command == "close":
@@ -144,6 +179,8 @@ class Cell:
             self.report("started", lock, run=lock.run, attempt=lock.attempt, plannedAt=lock.planned_at.timestamp() * 1000)
         elif self.recipe == "partitions":
             self.report("started", lock, partition=str(lock.partition))
+        elif self.recipe == "withLocks":
+            self.report("started", token=lock.token, tokens=[lock.tokens[name] for name in self.names])
         else:
             self.report("started", token=lock.token, sequence=getattr(lock, "sequence", None))
         hold_gil(self.busy_seconds, each=self.ttl / 20)
@@ -154,6 +191,20 @@ class Cell:
 
     def report_listing(self, locks):
         self.report("listed", locks=[{"lock": lock.name, "holders": holders_in(lock)} for lock in locks])
+
+    def report_leader(self, leader):
+        self.report("leader", token=leader and leader.token, value=leader and leader.value)
+
+    def report_event(self, event):
+        fields = {"type": event.type, "id": event.id, "lock": event.lock, "endedBy": event.ended_by}
+        write(cell=self.cell, report="event", token=event.holder and event.holder.token, **fields)
+
+    def report_heard(self, event):
+        known = vars(event)
+        fields = {"lock": known.get("lock"), "token": known.get("token"), "endedBy": known.get("ended_by")}
+        fields |= {f"{name}Ms": known[name] * 1000 for name in ("waited", "held") if name in known}
+        present = {name: value for name, value in fields.items() if value is not None}
+        write(cell=self.cell, report="heard", event=EVENT_KINDS[type(event).__name__], **present)
 
     def report_stop(self, lock):
         try:
@@ -180,10 +231,27 @@ class BlockingCell(Cell):
 
     def __init__(self, start):
         self.running = Future()
+        self.is_stopped = False
         super().__init__(start)
 
-    def connect(self, start):
-        return holdfast.Client(start.get("endpoints"), **client_options(start))
+    def connect(self, start, options):
+        return holdfast.Client(start.get("endpoints"), **options)
+
+    def probe(self):
+        self.report("checked", reachable=self.client.is_reachable())
+
+    def follow(self, items, report):
+        """A loop can only be left by its own thread, so after `stop` it reports nothing, and ends at its next item."""
+        try:
+            for item in items:
+                if self.is_stopped:
+                    return
+                report(item)
+        except Exception as error:
+            self.report_error(error, "settled")
+        else:
+            if not self.is_stopped:
+                self.report("settled", code=None)
 
     def read(self):
         with self.settling():
@@ -212,8 +280,8 @@ class BlockingCell(Cell):
                     self.work(lock)
                 finally:
                     lock.release()
-            elif self.recipe == "withLock":
-                with locker.lock(self.name, **self.mode, **self.options) as lock:
+            elif self.recipe in self.blocks:
+                with self.block(locker) as lock:
                     self.work(lock)
             elif self.recipe == "once":
                 self.client.once(self.name, "only", self.work, **self.options)
@@ -233,7 +301,11 @@ class BlockingCell(Cell):
             raise WorkFailure
 
     def stop(self):
-        self.running.result().stop()
+        if self.recipe in self.workers:
+            self.running.result().stop()
+        else:
+            self.is_stopped = True
+            self.report("settled", code=None)
 
     def close(self, **limit):
         self.client.close(**limit)
@@ -254,8 +326,17 @@ class ExampleCell(BlockingCell):
 class AsyncCell(Cell):
     loop = asyncio.new_event_loop()
 
-    def connect(self, start):
-        return holdfast.AsyncClient(start.get("endpoints"), **client_options(start))
+    def connect(self, start, options):
+        return holdfast.AsyncClient(start.get("endpoints"), **options)
+
+    async def probe(self):
+        self.report("checked", reachable=await self.client.is_reachable())
+
+    async def follow(self, items, report):
+        self.running = asyncio.current_task()
+        with self.settling(), contextlib.suppress(asyncio.CancelledError):
+            async for item in items:
+                report(item)
 
     def spawn(self, function):
         # The event loop keeps only weak references to its tasks.
@@ -291,8 +372,8 @@ class AsyncCell(Cell):
                 finally:
                     watcher.cancel()
                     await lock.release()
-            elif self.recipe == "withLock":
-                async with locker.lock(self.name, **self.mode, **self.options) as lock:
+            elif self.recipe in self.blocks:
+                async with self.block(locker) as lock:
                     await self.work(lock)
             elif self.recipe == "once":
                 await self.client.once(self.name, "only", self.work, **self.options)
