@@ -9,7 +9,7 @@ import pytest
 import holdfast
 import holdfast.postgres
 import holdfast.testing
-from support.processes import PROGRAMS, REPOSITORY, run_python
+from support.processes import PROGRAMS, REPOSITORY, guide_programs, run_python
 
 
 def public_names(kind):
@@ -49,7 +49,8 @@ def test_the_reference_names_every_export_method_and_option():
 def test_the_programs_in_the_guide_work(url, postgres, monkeypatch):
     monkeypatch.setenv("HOLDFAST_ENDPOINTS", url)
     monkeypatch.setenv("DATABASE_URL", postgres.url)
-    examples = re.findall(r"(?ms)^```python\n(.*?)^```$", (REPOSITORY / "docs/guides/python.md").read_text())
+    # libraries/test_prometheus.py runs the other one.
+    examples = [example for example in guide_programs() if "prometheus_client" not in example]
     assert len(examples) >= 6
     for example in examples:
         result = run_python(PROGRAMS / "run_example.py", input=example)

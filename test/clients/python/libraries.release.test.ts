@@ -1,4 +1,5 @@
 // Runs the Python client's tests of reconnection and exit under the libraries that patch threads, sockets or TLS.
+// It also runs the guide's recipe for Prometheus.
 import t from 'tap'
 import { join } from 'node:path'
 import { root } from '../../support/checkout.ts'
@@ -45,3 +46,7 @@ for (const { name, setup, ownModules = [], hasGreenlets = false } of libraries) 
   // AsyncClient is not supported beside greenlets.
   if (!hasGreenlets) testExitOfAsyncio(t, subject)
 }
+
+void t.test('the recipe for Prometheus works', { timeout }, (t) =>
+  checkModulesAfter(t, { python, setup: '' }, ['libraries/test_prometheus.py']),
+)

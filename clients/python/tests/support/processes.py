@@ -4,6 +4,7 @@ import atexit
 import contextlib
 import os
 import random
+import re
 import signal
 import socket
 import subprocess
@@ -32,6 +33,10 @@ def free_port() -> int:
             reservation.bind(address)
             socket.create_server(address).close()
             return address[1]
+
+
+def guide_programs() -> list[str]:
+    return re.findall(r"(?ms)^```python\n(.*?)^```$", (REPOSITORY / "docs/guides/python.md").read_text())
 
 
 def python_environment() -> dict[str, str]:

@@ -174,10 +174,11 @@ class StreamReader:
     def _request_stream(self, pool: Pool, connection: Connection, path: str, timeout: float) -> EventStream:
         self.sent_credentials = self._credentials.headers()
         self.check()
+        until = now() + timeout
         connection.check_silence()
         connection.send("GET", path, {"Accept": "text/event-stream", **OWN_HEADERS, **self.sent_credentials})
         stream = EventStream(pool, connection, self.check)
-        reply = stream.read_head(now() + timeout)
+        reply = stream.read_head(until)
         rejected = None if _is_stream(reply) else StreamRejected(reply, pool.endpoint, path.partition("?")[0])
         if rejected is None or rejected.problem is not None:
             cluster = reply.headers.get("holdfast-cluster")
