@@ -34,6 +34,8 @@ type attempt struct {
 	claim   claim
 	isProbe bool // it follows a failure, so a node should respond soon
 	cancel  context.CancelFunc
+	// mayHedgeEarly says that it is the first of its call, which has another endpoint to try.
+	mayHedgeEarly bool
 	// followsRotation says that it carries the credentials that have replaced denied ones.
 	followsRotation bool
 	// isSpare says that an earlier attempt has succeeded. This one only saves its connection.
@@ -48,10 +50,16 @@ type report struct {
 	resp       *response
 	err        error
 	isOpen     bool          // the attempt is late, and will report again
+	isEarly    bool          // it is open, and its patience has not run out yet
 	wasNew     bool          // it had a new connection, or failed to get one
 	retryAfter time.Duration // the pause that the response asks for
 	// misconfiguration is the latest such error of the call at this endpoint, or nil.
 	misconfiguration error
+}
+
+// earlyReport makes the call hedge before the attempt's patience has run out.
+func (a *attempt) earlyReport() report {
+	return report{attempt: a, err: errSilent, isOpen: true, isEarly: true}
 }
 
 // isDefinite reports whether another attempt would end in the same way.
@@ -104,7 +112,8 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 		httpReq.readDelay = t.lag.readDelay()
 	}
 
-	route := conn.route
+	route, sentAt := conn.route, time.Now()
+	stopHedge := t.hedgeEarly(a, poll, func() { onLate(a.earlyReport()) })
 	late := time.AfterFunc(poll+a.claim.patience, func() {
 		if a.isSpare.Load() {
 			return
@@ -115,6 +124,7 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 		onLate(report{attempt: a, err: errSilent, isOpen: true, wasNew: !route.isPooled})
 	})
 	r := t.exchange(ctx, a, conn, httpReq, poll+attemptTimeout)
+	stopHedge()
 	wasLate := !late.Stop()
 	r.attempt, r.wasNew = a, !route.isPooled
 
@@ -125,6 +135,8 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 		p.doubt(route, !errors.Is(r.err, errStale))
 	}
 	if r.isDefinite() {
+		t.responseTimes.record(max(time.Since(sentAt)-poll, 0))
+		p.noteResponse()
 		wasOvertaken := a.isSettled.Swap(true)
 		if wasLate && !wasOvertaken {
 			p.trustAgain(route)

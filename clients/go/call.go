@@ -91,6 +91,7 @@ func (c *call) start(ctx context.Context, delay time.Duration) *attempt {
 	}
 	a := &attempt{request: c.request, isProbe: len(c.failures) > 0 && !c.wasBusy, isSettled: &c.isSettled}
 	a.pool, c.endpointCount = c.router.pick(c.tried)
+	a.mayHedgeEarly = len(c.failures) == 0 && c.endpointCount > 1 && !c.request.isRenewal
 	// Old and new connections take turns, because either kind may be the one that fails.
 	failure, hasFailed := c.failures[a.pool.endpoint]
 	a.claim = claim{isUrgent: c.request.priority == urgent, acceptsSuspect: failure.wasNew, patience: c.patience, callBegan: c.began}
@@ -180,7 +181,9 @@ func (c *call) delayAfter(report report) time.Duration {
 		// The other endpoints have not asked for a pause, and may work again at any moment.
 		pause = min(pause, time.Second)
 	}
-	c.tried, c.pause, c.busy = nil, 0, 0
+	// The next round skips an endpoint that was left early, whose attempt may still succeed.
+	c.tried = slices.DeleteFunc(c.tried, func(p *pool) bool { return !c.failures[p.endpoint].isEarly })
+	c.pause, c.busy = 0, 0
 	c.rounds++
 
 	switch {

@@ -16,7 +16,7 @@ var layers = []struct{ name, files string }{
 	{"recipes", `work multi session_recipes election observe inspect worker schedule schedule_registry drain
 		partitions heartbeat`},
 	{"leases", "acquire grant lock watchdog session taken result running_work stub"},
-	{"calls", "transport request call attempt router throttle stall"},
+	{"calls", "transport request call attempt hedge router throttle stall"},
 	{"connections", "pool dialer connector conn diagnosis lag"},
 	{"settings", "config timeouts headers keyfunc tls pem files errors phase clock clock_linux clock_other"},
 }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,9 +30,10 @@ const (
 type pool struct {
 	connector
 	// holdsLocks reports whether to keep the best idle connection for urgent calls.
-	holdsLocks func() bool
-	open       context.Context // ends when the pool is closed
-	markClosed context.CancelFunc
+	holdsLocks  func() bool
+	open        context.Context // ends when the pool is closed
+	markClosed  context.CancelFunc
+	respondedAt atomic.Pointer[time.Time] // nil before the first definite response
 
 	mu               sync.Mutex
 	ordinary, urgent dialer
@@ -257,6 +259,13 @@ func (p *pool) doubt(failed route, hasResponded bool) {
 		p.doubtedAt = time.Now()
 		p.trusted, p.suspect = nil, append(p.suspect, p.trusted...)
 	}
+}
+
+func (p *pool) noteResponse() { p.respondedAt.Store(new(time.Now())) }
+
+func (p *pool) hasRespondedWithin(d time.Duration) bool {
+	at := p.respondedAt.Load()
+	return at != nil && time.Since(*at) < d
 }
 
 // isMerelySlow reports whether late responses have just been arriving. A late attempt then

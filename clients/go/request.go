@@ -37,6 +37,9 @@ type request struct {
 	// cluster is the only cluster in which the call may take effect, or "".
 	cluster  string
 	priority priority
+	// isRenewal says that no caller waits for the response. Many renewals would hedge
+	// together, so they keep their whole patience.
+	isRenewal bool
 	// mayBeTooLarge says that the response has no pages, so its size is no fault of the endpoint.
 	mayBeTooLarge bool
 

@@ -683,7 +683,7 @@ func TestFrozenLeaderDelaysAFreeLockOnlyBriefly(t *testing.T) {
 		wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
 		f.fail(0, "", at("b"))
 		ended := inBackground(func() error { return c.WithLock(t.Context(), "lock", succeed) })
-		advance(2300 * time.Millisecond)
+		advance(800 * time.Millisecond)
 		wantEqual(t, "nodes", f.nodesOf("acquire"), "aba")
 		wantErr(t, <-ended, nil)
 	})
