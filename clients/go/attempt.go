@@ -52,6 +52,7 @@ type report struct {
 	isOpen     bool          // the attempt is late, and will report again
 	isEarly    bool          // it is open, and its patience has not run out yet
 	wasNew     bool          // it had a new connection, or failed to get one
+	status     int           // of an unexpected response, or 0
 	retryAfter time.Duration // the pause that the response asks for
 	// misconfiguration is the latest such error of the call at this endpoint, or nil.
 	misconfiguration error
@@ -193,16 +194,24 @@ func (t *transport) exchange(ctx context.Context, a *attempt, conn *conn, httpRe
 		}
 		return report{resp: resp}
 	}
+	// A KeyFunc that signs a token for each request always has a newer one, with the same permissions.
+	if problem := parseProblem(raw.StatusCode, content); a.followsRotation && problem != nil && problem.Code == "forbidden" {
+		return report{err: problem, status: raw.StatusCode}
+	}
+	return t.explainResponse(ctx, httpReq, conn.prefix, raw, content)
+}
+
+// explainResponse returns the report for a response that is not the expected one.
+func (t *transport) explainResponse(ctx context.Context, httpReq httpRequest, prefix string, raw *http.Response, content []byte) report {
 	problem := parseProblem(raw.StatusCode, content)
+	r := report{status: raw.StatusCode, retryAfter: retryAfter(raw, problem != nil)}
 	if problem == nil {
 		// A gateway's 4xx says nothing about the lock.
-		return report{err: explainGateway(raw.StatusCode, content, conn.prefix, httpReq.path), retryAfter: retryAfter(raw, false)}
+		r.err = explainGateway(raw.StatusCode, content, prefix, httpReq.path)
+	} else {
+		r.err = t.explain(ctx, httpReq, prefix, problem)
 	}
-	// A KeyFunc that signs a token for each request always has a newer one, with the same permissions.
-	if a.followsRotation && problem.Code == "forbidden" {
-		return report{err: problem, retryAfter: retryAfter(raw, true)}
-	}
-	return report{err: t.explain(ctx, httpReq, conn.prefix, problem), retryAfter: retryAfter(raw, true)}
+	return r
 }
 
 // explain returns the error for an error response of a node.
@@ -250,8 +259,8 @@ func hadNoEffect(err error) bool {
 // parseProblem returns nil unless the response is an error response of a node.
 func parseProblem(status int, content []byte) *APIError {
 	var problem struct {
-		Type, Code, Detail, EndedBy string
-		Revoked                     bool
+		Type, Code, Detail, EndedBy, Field string
+		Revoked                            bool
 	}
 	if status < http.StatusBadRequest || json.Unmarshal(content, &problem) != nil || !strings.HasPrefix(problem.Type, "urn:holdfast:error:") {
 		return nil
@@ -259,7 +268,7 @@ func parseProblem(status int, content []byte) *APIError {
 	if problem.Code == "session_ended" && problem.Revoked {
 		problem.EndedBy = "revoked"
 	}
-	return &APIError{Status: status, Code: problem.Code, Detail: problem.Detail, endedBy: problem.EndedBy}
+	return &APIError{Status: status, Code: problem.Code, Detail: problem.Detail, endedBy: problem.EndedBy, field: problem.Field}
 }
 
 // checkResponseName rejects a response about another lock, job or group than the

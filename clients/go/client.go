@@ -84,7 +84,17 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 	router := newRouter(endpoints, config, secret != "", now, func(endpoint string) *pool {
 		return newPool(endpoint, network, tlsConfig, c.lag, func() bool { return c.held.Load() > 0 })
 	})
-	c.transport = &transport{router: router, throttle: newThrottle(), withdrawals: newThrottle(), lag: c.lag, key: key, headers: headers.lines, now: now, log: c.log}
+	c.transport = &transport{
+		router:       router,
+		throttle:     newThrottle(),
+		withdrawals:  newThrottle(),
+		lag:          c.lag,
+		key:          key,
+		headers:      headers.lines,
+		canKeyChange: config.KeyFile != "" || config.KeyFunc != nil || headers.isFromFile && !config.hasKey(),
+		now:          now,
+		log:          c.log,
+	}
 	return c, nil
 }
 

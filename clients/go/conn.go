@@ -100,6 +100,7 @@ type httpRequest struct {
 	cluster, key string // may be ""
 	headers      string // the lines that all requests have
 	body         []byte
+	isStream     bool
 	readDelay    time.Duration // see lagMeter.readDelay
 }
 
@@ -112,6 +113,9 @@ func (r httpRequest) encode(host, prefix string) []byte {
 	}
 	if r.key != "" {
 		b = fmt.Appendf(b, "Authorization: Bearer %s\r\n", r.key)
+	}
+	if r.isStream {
+		b = append(b, "Accept: text/event-stream\r\n"...)
 	}
 	if r.body != nil {
 		b = fmt.Appendf(b, "Content-Type: application/json\r\nContent-Length: %d\r\n", len(r.body))

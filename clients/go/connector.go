@@ -78,6 +78,9 @@ func (cr *connector) connect(ctx context.Context) (*conn, error) {
 	return c, nil
 }
 
+// preferNextAddress makes new connections try the IP address of a failed one last.
+func (cr *connector) preferNextAddress(failed route) { cr.first.Store(failed.ipIndex + 1) }
+
 // A handshakeSocket sleeps after each write of a TLS handshake, so that a starved process
 // finds the reply waiting.
 type handshakeSocket struct {

@@ -8,7 +8,8 @@
 // to another holder, and [context.Cause] then matches [ErrLost].
 //
 // A process that holds many locks, or whose locks must end together, takes them
-// in a [Session]. [Client.Inspect] and [Client.List] show who holds and who waits.
+// in a [Session]. [Client.Inspect] and [Client.List] show who holds and who waits,
+// and [Client.Watch] and [Client.WatchPrefix] report each change.
 //
 // A process can be paused between checking its context and writing, so only
 // the protected resource can reject the write of a former holder. Send

@@ -74,6 +74,7 @@ type APIError struct {
 	Detail string
 
 	endedBy string // with the codes "token_stale" and "session_ended"
+	field   string // with the code "invalid_request"
 }
 
 func (e *APIError) Error() string { return "holdfast: " + e.Code + ": " + printable(e.Detail) }

@@ -143,6 +143,18 @@ func ExampleClient_Partitions() {
 	log.Print("the worker has ended: ", err)
 }
 
+func ExampleClient_WatchPrefix() {
+	for event, err := range client.WatchPrefix(ctx, "members/") {
+		if err != nil {
+			log.Print(err)
+			break
+		}
+		if event.Holder != nil {
+			fmt.Println(event.Type, event.Lock, event.Holder.Owner)
+		}
+	}
+}
+
 func ExampleClient_Observe() {
 	for leader, err := range client.Observe(ctx, "scheduler") {
 		switch {

@@ -44,6 +44,9 @@ type fakeState struct {
 	retryAfter  string
 	extraFields object // are added to every response
 
+	servesStreams bool
+	streams       []*fakeStream
+
 	log      []byte
 	requests []fakeRequest
 	conns    []net.Conn
@@ -175,6 +178,10 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	w.Header().Set("Holdfast-Members", s.members)
 	w.Header().Set("Holdfast-Leader", s.leader)
 	w.Header().Set("Retry-After", s.retryAfter)
+	if status == http.StatusOK && response == nil {
+		f.serveStream(w, req, r)
+		return
+	}
 	w.WriteHeader(status)
 	fields := object{}
 	maps.Copy(fields, response)
@@ -191,6 +198,9 @@ func (f *fakeCluster) respond(req *http.Request, r fakeRequest) (status int, bod
 	}
 	if cluster := req.Header.Get("Holdfast-Cluster"); cluster != "" && cluster != s.id {
 		return http.StatusMisdirectedRequest, problem("wrong_cluster", "")
+	}
+	if r.isStream() && s.servesStreams {
+		return http.StatusOK, nil
 	}
 	for req.Context().Err() == nil {
 		f.change(func(s *fakeState) { status, body = s.execute(r, time.Since(arrival)) })

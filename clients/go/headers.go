@@ -43,8 +43,9 @@ var (
 
 // A headerSource provides the header lines that all requests have.
 type headerSource struct {
-	lines     reloader[string]
-	hasSecret bool // whether any comes from the user
+	lines      reloader[string]
+	hasSecret  bool // whether any comes from the user
+	isFromFile bool
 }
 
 func loadHeaders(config Config) (headerSource, error) {
@@ -59,7 +60,7 @@ func loadHeaders(config Config) (headerSource, error) {
 			return parseHeadersFile(files[0], config.hasKey())
 		}
 		current, err := followFiles(parse, config.Logger, source{option: "HOLDFAST_HEADERS_FILE", path: path, isPathSecret: true})
-		return headerSource{lines: current, hasSecret: true}, err
+		return headerSource{lines: current, hasSecret: true, isFromFile: true}, err
 	}
 	headers, err := parseHeaders("HOLDFAST_HEADERS", lines)
 	if err != nil {

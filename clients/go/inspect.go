@@ -54,6 +54,16 @@ type Holder struct {
 	Value json.RawMessage
 }
 
+// extractValue completes a holder that was decoded from JSON.
+func (h *Holder) extractValue() {
+	if string(h.Metadata) == "null" {
+		h.Metadata = nil
+	}
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(h.Metadata, &fields) // Without metadata, there is no value.
+	h.Value = fields["value"]
+}
+
 // A Waiter is a request that waits for a lock.
 type Waiter struct {
 	// Sequence is the request's sequence number. The lowest is served first.
@@ -83,12 +93,7 @@ func (p *lockPage) holders() (holders []Holder) {
 		if holder.Mode == "resting" {
 			continue
 		}
-		if string(holder.Metadata) == "null" {
-			holder.Metadata = nil
-		}
-		var fields map[string]json.RawMessage
-		_ = json.Unmarshal(holder.Metadata, &fields) // Without metadata, there is no value.
-		holder.Value = fields["value"]
+		holder.extractValue()
 		holders = append(holders, holder)
 	}
 	return holders

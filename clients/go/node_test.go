@@ -7,6 +7,7 @@ import (
 	"flag"
 	"iter"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,6 +31,7 @@ func TestRealNode(t *testing.T) {
 	t.Run("runs", func(t *testing.T) { testRuns(t, c) })
 	t.Run("multi-locks", func(t *testing.T) { testMultiLocks(t, c) })
 	t.Run("observer", func(t *testing.T) { testObserver(t, c) })
+	t.Run("watch", func(t *testing.T) { testWatch(t, c) })
 	t.Run("sessions", func(t *testing.T) { testSessions(t, c) })
 	t.Run("queue", func(t *testing.T) { testQueue(t, c) })
 	t.Run("schedule", func(t *testing.T) { testSchedule(t, c) })
@@ -164,6 +166,40 @@ func testObserver(t *testing.T, c *Client) {
 	wantErr(t, <-ended, context.Canceled)
 	_, err, _ := next()
 	wantErr(t, err, context.Canceled)
+}
+
+func testWatch(t *testing.T, c *Client) {
+	const prefix = "billing/w b+c&/"
+	lock, err := c.Acquire(t.Context(), prefix+"a", Metadata(map[string]int{"port": 80}))
+	wantErr(t, err, nil)
+	var seen []string
+	var id string
+	for event, err := range c.WatchPrefix(t.Context(), prefix) {
+		wantErr(t, err, nil)
+		seen, id = append(seen, string(event.Type)), event.ID
+		if event.Type == WatchHeld {
+			wantEqual(t, "metadata", string(event.Holder.Metadata), `{"port":80}`)
+		}
+		if event.Type == WatchSynced {
+			break
+		}
+	}
+	wantErr(t, c.WithLock(t.Context(), lock.Name(), succeed, MaxWait(time.Millisecond)), ErrHeld)
+	wantErr(t, lock.Release(), nil)
+	for event, err := range c.Watch(t.Context(), lock.Name(), After(id)) {
+		wantErr(t, err, nil)
+		// A stall of the machine can make the waiter queue again.
+		if !slices.Contains(seen, string(event.Type)) {
+			seen = append(seen, string(event.Type))
+		}
+		if event.Type == WatchReleased {
+			break
+		}
+	}
+	wantEqual(t, "events", strings.Join(seen, " "), "reset held synced queued left released")
+	for _, err := range c.Watch(t.Context(), lock.Name(), After("never issued")) {
+		wantEqual(t, "rejected field", asAPIError(err).field, "after")
+	}
 }
 
 func testSessions(t *testing.T, c *Client) {

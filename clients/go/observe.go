@@ -1,16 +1,11 @@
 package holdfast
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"iter"
-	"net/http"
 	"reflect"
-	"strings"
 	"time"
 )
 
@@ -36,19 +31,25 @@ func (c *Client) leader(ctx context.Context, name string) (*Holder, error) {
 // Observe yields the leader of an election, or nil while it has none, and then
 // each change. A slow consumer skips to the current leader. The sequence
 // continues through outages. It ends with one error when ctx ends, the client is
-// closed or a node rejects the read.
+// closed or a node rejects the read. If a key from a file or a function stops working,
+// Observe waits for a new one.
 func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[*Holder, error] {
 	return func(yield func(*Holder, error) bool) {
 		observing, cancel := c.open.limit(ctx)
 		defer cancel(nil)
+		events := &subscription{transport: c.transport, subject: name}
 		// Events only say when to read the lock again, so a broken stream has no state to resume.
 		previous := Holder{Token: -1}
-		for range c.changes(observing, name) {
+		for range changes(observing, events, name) {
 			leader, err := c.leader(observing, name)
+			if events.awaitsNewKey(err) && observing.Err() == nil {
+				leader, err = c.leaderWithNewKey(observing, events, name)
+			}
 			if err != nil {
 				yield(nil, withContextErr(ctx, err))
 				return
 			}
+			events.hasStarted = true
 			var current Holder
 			if leader != nil {
 				current = *leader
@@ -61,62 +62,39 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[*Holder, er
 	}
 }
 
-// changes yields whenever the lock's holder may have changed, and at once after ctx ends.
-func (c *Client) changes(ctx context.Context, name string) func(yield func() bool) {
-	path := "/v1/events?state=false&lock=" + queryEscape(name)
-	return func(yield func() bool) {
-		for failures := 0; yield(); failures++ {
-			for event := range c.transport.events(ctx, path) {
-				isIrrelevant := event == "progress" || event == "queued" || event == "left"
-				if event == "progress" {
-					failures = 0
-				}
-				if (!isIrrelevant || c.transport.router.claimRefresh()) && !yield() {
-					return
-				}
-			}
-			sleep(ctx, backoff(failures, 100*time.Millisecond, 5*time.Second))
+// leaderWithNewKey repeats a read until the cluster accepts the key, or ctx ends.
+func (c *Client) leaderWithNewKey(ctx context.Context, events *subscription, name string) (*Holder, error) {
+	c.log.Warn("holdfast: an observer's key is denied, and the client waits for a new one", "lock", name)
+	for retries := 0; sleep(ctx, backoff(retries, 100*time.Millisecond, 2*time.Second)); retries++ {
+		if leader, err := c.leader(ctx, name); !events.awaitsNewKey(err) {
+			return leader, err
 		}
 	}
+	return nil, context.Cause(ctx)
 }
 
-// events yields the type of each server-sent event, until the stream fails.
-func (t *transport) events(ctx context.Context, path string) iter.Seq[string] {
-	// An idle stream has a heartbeat every three seconds.
-	const silenceMax = 10 * time.Second
-	return func(yield func(string) bool) {
-		streaming, cancel := context.WithCancel(ctx)
-		defer cancel()
-		silence := time.AfterFunc(silenceMax, cancel)
-		defer silence.Stop()
-
-		req, err := t.newHTTPRequest(streaming, http.MethodGet, path, "", maxPatience)
-		if err != nil {
-			return
-		}
-		p, _ := t.router.pick(nil)
-		conn, err := p.get(streaming, claim{patience: maxPatience, callBegan: time.Now()})
-		if err != nil {
-			return
-		}
-		defer conn.close()
+// changes yields whenever the lock's holder may have changed, and at once after ctx ends.
+// While no stream works, it yields every few seconds.
+func changes(ctx context.Context, events *subscription, name string) func(yield func() bool) {
+	return func(yield func() bool) {
 		wantsMore := true
-		err = conn.roundTrip(streaming, req, func(resp *http.Response) error {
-			if resp.StatusCode != http.StatusOK {
-				t.log.Warn("holdfast: cannot stream events", "endpoint", p.endpoint, "status", resp.StatusCode)
+		onEvent := func(event streamEvent) error {
+			isIrrelevant := event.name == "progress" || event.name == "queued" || event.name == "left"
+			if !isIrrelevant || events.router.claimRefresh() {
+				wantsMore = yield()
 			}
-			_, isOurs := t.router.learn(p.endpoint, resp.Header)
-			for lines := bufio.NewScanner(resp.Body); isOurs && wantsMore && lines.Scan(); silence.Reset(silenceMax) {
-				silence.Stop() // The consumer may be slow.
-				if event, ok := strings.CutPrefix(lines.Text(), "event:"); ok {
-					wantsMore = yield(strings.TrimSpace(event))
-				}
+			if !wantsMore {
+				return errStopped
 			}
-			return io.ErrUnexpectedEOF
-		})
-		if wantsMore && ctx.Err() == nil && !errors.Is(err, errStale) {
-			p.doubt(conn.route, streaming.Err() == nil)
-			t.router.failOver(p)
+			return nil
+		}
+		for yield() {
+			// The error is dropped, because only a read of the lock can end the observer.
+			_ = events.read(ctx, "state=false&lock="+queryEscape(name), onEvent)
+			if !wantsMore {
+				return
+			}
+			events.backOff(ctx, 5*time.Second)
 		}
 	}
 }

@@ -60,8 +60,10 @@ func newPool(endpoint string, network network, tlsConfig func() *tls.Config, lag
 type claim struct {
 	isUrgent       bool
 	acceptsSuspect bool
-	patience       time.Duration // how long to wait for it
-	callBegan      time.Time     // lets a retry keep its position in the queue
+	// isForStream leaves the idle connections to calls, because a stream never returns its own.
+	isForStream bool
+	patience    time.Duration // how long to wait for it
+	callBegan   time.Time     // lets a retry keep its position in the queue
 	// onLate may be nil. Otherwise it is called after the patience, and the claim keeps waiting.
 	onLate func()
 }
@@ -166,6 +168,9 @@ func (p *pool) dial(d *dialer, overdue time.Duration) {
 
 // takeIdle needs the mutex.
 func (p *pool) takeIdle(claim claim) *conn {
+	if claim.isForStream {
+		return nil
+	}
 	reserved := 0
 	if !claim.isUrgent && p.holdsLocks() {
 		reserved = 1
@@ -252,7 +257,7 @@ func (p *pool) expire(c *conn) {
 func (p *pool) doubt(failed route, hasResponded bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.first.Store(failed.ipIndex + 1)
+	p.preferNextAddress(failed)
 	// A new connection says nothing about the old ones, and those that fail together count once.
 	if failed.isPooled && failed.generation == p.generation && (!hasResponded || time.Since(p.doubtedAt) > time.Second) {
 		p.generation++

@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -25,6 +26,7 @@ type router struct {
 	newPool       func(endpoint string) *pool
 
 	cluster atomic.Value // a string, which every check of a lock reads without the mutex
+	leader  atomic.Value // a string: the last endpoint that a node has named as the leader
 
 	mu sync.Mutex
 	// Each call starts at the first endpoint.
@@ -64,6 +66,47 @@ func (r *router) pick(tried []*pool) (p *pool, count int) {
 	return r.pools[max(i, 0)], len(r.pools)
 }
 
+// pickForStream returns an endpoint that a stream has not tried in this round, and the new list
+// of tried ones. It spreads streams over the nodes that neither get the calls nor lead. If
+// avoidsCalled is set, it returns the endpoint of the calls only if there is no other.
+func (r *router) pickForStream(tried []*pool, avoidsCalled bool) (*pool, []*pool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	candidates := slices.Clone(r.pools)
+	if avoidsCalled && len(candidates) > 1 {
+		candidates = candidates[1:]
+	}
+	isUntried := func(p *pool) bool { return !slices.Contains(tried, p) }
+	if !slices.ContainsFunc(candidates, isUntried) {
+		tried = nil
+	}
+	leader := r.leaderEndpoint()
+	candidates = narrow(candidates, isUntried)
+	candidates = narrow(candidates, func(p *pool) bool { return p != r.pools[0] })
+	candidates = narrow(candidates, func(p *pool) bool { return p.endpoint != leader })
+	picked := candidates[rand.N(len(candidates))]
+	return picked, append(tried, picked)
+}
+
+// narrow keeps the preferred pools, unless there are none.
+func narrow(pools []*pool, isPreferred func(*pool) bool) []*pool {
+	if !slices.ContainsFunc(pools, isPreferred) {
+		return pools
+	}
+	return slices.DeleteFunc(pools, func(p *pool) bool { return !isPreferred(p) })
+}
+
+func (r *router) endpointCount() int {
+	_, count := r.pick(nil)
+	return count
+}
+
+// leaderEndpoint returns the last known leader, or "".
+func (r *router) leaderEndpoint() string {
+	endpoint, _ := r.leader.Load().(string)
+	return endpoint
+}
+
 // clusterID returns the ID of the cluster in use, or "" if it is unknown.
 func (r *router) clusterID() string {
 	id, _ := r.cluster.Load().(string)
@@ -79,13 +122,6 @@ func (r *router) replace(first, better *pool) {
 		r.move(first.endpoint, len(r.pools)-1)
 		r.move(better.endpoint, 0)
 	}
-}
-
-// failOver makes calls try an endpoint last.
-func (r *router) failOver(failed *pool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.move(failed.endpoint, len(r.pools)-1)
 }
 
 // learn reads the headers of a response. It returns the ID of the cluster in
@@ -108,15 +144,23 @@ func (r *router) learn(endpoint string, header http.Header) (cluster string, ok 
 			r.setMembers(list, members)
 		}
 	}
-	// Calling the leader saves a network hop, but its address may be unreachable from here.
 	now := r.now()
-	leader := header.Get("Holdfast-Leader")
-	if r.followLeader && r.members != nil && (leader != r.leaderHeader || now.After(r.followAt)) {
-		r.leaderHeader, r.followAt = leader, now.Add(5*time.Minute)
-		r.move(parseOrigin(leader, "http"), 0)
-	}
+	r.learnLeader(header.Get("Holdfast-Leader"), now)
 	r.refreshAt = now.Add(refreshInterval)
 	return cluster, true
+}
+
+// learnLeader needs the mutex. The address is "" if the node knows no leader.
+func (r *router) learnLeader(address string, now time.Time) {
+	if address != r.leaderHeader {
+		r.leaderHeader, r.followAt = address, time.Time{}
+		r.leader.Store(cmp.Or(parseOrigin(address, "http"), r.leaderEndpoint()))
+	}
+	// Calling the leader saves a network hop, but its address may be unreachable from here.
+	if r.followLeader && r.members != nil && (r.followAt.IsZero() || now.After(r.followAt)) {
+		r.followAt = now.Add(5 * time.Minute)
+		r.move(parseOrigin(address, "http"), 0)
+	}
 }
 
 // vote switches to another cluster once most configured endpoints belong to it,

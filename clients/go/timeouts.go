@@ -9,6 +9,8 @@ const (
 	minPatience    = 250 * time.Millisecond
 	maxPatience    = 2 * time.Second
 	attemptTimeout = 20 * time.Second
+	// outageAfter is how long failures last before they are reported. An election takes about a second.
+	outageAfter = 3 * time.Second
 
 	day = 24 * time.Hour
 )

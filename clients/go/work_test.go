@@ -239,14 +239,14 @@ func TestCauseOfAContextIsNotARejection(t *testing.T) {
 	})
 }
 
-func TestObserveLeavesASilentStream(t *testing.T) {
+func TestObserveLeavesASilentStreamWithoutMovingCalls(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		f.change(func(s *fakeState) {
 			s.fault = func(r fakeRequest) (int, object, bool) {
 				if r.action == "events" {
 					return 0, nil, true
 				}
-				return http.StatusOK, object{"lock": "lock", "holders": []object{{"token": 1, "owner": r.node}}}, true
+				return http.StatusOK, object{"lock": "lock", "holders": []object{{"token": len(f.received("lock")), "owner": r.node}}}, true
 			}
 		})
 		c, owners := f.client(Config{}, "a", "b"), ""
@@ -256,11 +256,12 @@ func TestObserveLeavesASilentStream(t *testing.T) {
 				continue
 			}
 			owners += leader.Owner
-			if len(owners) == 2 {
+			if len(owners) == 3 {
 				wantErr(t, c.Close(), nil)
 			}
 		}
-		wantEqual(t, "owners", owners, "ab")
+		wantEqual(t, "nodes of the reads", owners, "aaa")
+		wantEqual(t, "nodes of the streams", f.nodesOf("events"), "ba")
 	})
 }
 

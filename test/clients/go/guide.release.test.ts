@@ -28,7 +28,8 @@ function workerIn(page: string): string {
 
 t.test('the workers run, and gocron executes each run once', { ...options }, async (t) => {
   const directory = join(root, 'test/clients/go/guide')
-  const imports = ['context', 'log', 'time', 'github.com/go-co-op/gocron/v2', 'holdfast.invalid/holdfast']
+  const imports = ['context', 'log', 'maps', 'slices', 'time']
+  imports.push('github.com/go-co-op/gocron/v2', 'holdfast.invalid/holdfast')
   const source = [
     'package main',
     ...imports.map((path) => `import "${path}"`),
@@ -46,6 +47,7 @@ t.test('the workers run, and gocron executes each run once', { ...options }, asy
     'partitions: context canceled',
     'runs with the locker: 3',
     'session: <nil>',
+    'watch: context canceled',
     'indexers/10.0.0.8 has the metadata {"zone":"b"}',
   ])
 })

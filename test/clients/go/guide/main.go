@@ -27,6 +27,7 @@ func main() {
 		return index(ctx, client, "10.0.0.7")
 	}, "indexing with fencing token"))
 	lock := must(client.Acquire(context.Background(), "indexers/10.0.0.8", holdfast.Metadata(map[string]string{"zone": "b"})))
+	fmt.Println("watch:", errors.Unwrap(untilLogged(client, followIndexers, "indexers: [indexers/10.0.0.8]")))
 	log.SetOutput(os.Stdout)
 	log.SetFlags(0)
 	check(logIndexers(context.Background(), client))
