@@ -122,6 +122,7 @@ func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 		defer stop()
 	}
 
+	defer c.transport.monitor.attend()()
 	a.body.Owner = c.owner
 	for {
 		c.lag.probe() // An outdated lag could end the lock at once.

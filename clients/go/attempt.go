@@ -36,6 +36,8 @@ type attempt struct {
 	cancel  context.CancelFunc
 	// mayHedgeEarly says that it is the first of its call, which has another endpoint to try.
 	mayHedgeEarly bool
+	// lateSignal is closed when the leader at its endpoint is replaced.
+	lateSignal <-chan struct{}
 	// followsRotation says that it carries the credentials that have replaced denied ones.
 	followsRotation bool
 	// isSpare says that an earlier attempt has succeeded. This one only saves its connection.
@@ -135,9 +137,11 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 	if !r.isDefinite() && !isLimited && !errors.Is(r.err, errSilent) {
 		p.doubt(route, !errors.Is(r.err, errStale))
 	}
-	if r.isDefinite() {
+	if r.isDefinite() && !req.isHealthCheck {
 		t.responseTimes.record(max(time.Since(sentAt)-poll, 0))
 		p.noteResponse()
+	}
+	if r.isDefinite() {
 		wasOvertaken := a.isSettled.Swap(true)
 		if wasLate && !wasOvertaken {
 			p.trustAgain(route)

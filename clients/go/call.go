@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -31,13 +32,15 @@ func (t *transport) do(ctx context.Context, req *request) (*response, error) {
 		var report report
 		select {
 		case report = <-c.reports:
+		case <-current.lateSignal:
+			report = current.earlyReport()
 		case <-ctx.Done():
 			continue
 		}
 		if report.isDefinite() {
 			if !errors.Is(report.err, errClusterReplaced) {
 				req.unresolved.Add(-1)
-				t.noteResponse()
+				t.monitor.reachability.noteResponse(report.pool, c.began)
 			}
 			if report.err == nil {
 				c.markSpares(report.attempt)
@@ -45,6 +48,9 @@ func (t *transport) do(ctx context.Context, req *request) (*response, error) {
 			t.stalls.end()
 			t.router.replace(first.pool, report.pool)
 			return report.resp, report.err
+		}
+		if req.isHealthCheck && errors.Is(report.err, errGateway) && report.status < http.StatusInternalServerError {
+			return nil, report.err // That says nothing about the cluster.
 		}
 		if denial := c.record(report); denial != nil {
 			return nil, denial
@@ -91,6 +97,7 @@ func (c *call) start(ctx context.Context, delay time.Duration) *attempt {
 	}
 	a := &attempt{request: c.request, isProbe: len(c.failures) > 0 && !c.wasBusy, isSettled: &c.isSettled}
 	a.pool, c.endpointCount = c.router.pick(c.tried)
+	a.lateSignal = a.pool.lateSignal()
 	a.mayHedgeEarly = len(c.failures) == 0 && c.endpointCount > 1 && !c.request.isRenewal
 	// Old and new connections take turns, because either kind may be the one that fails.
 	failure, hasFailed := c.failures[a.pool.endpoint]
@@ -152,7 +159,15 @@ func (c *call) record(report report) (denial error) {
 		report.misconfiguration = report.err
 	}
 	c.failures[report.pool.endpoint] = report
-	c.warnOfOutage(c.began, c.failures)
+	switch reachability := c.monitor.reachability; {
+	case report.isEarly:
+	case isDenial(report.err) || errors.Is(report.err, errKeyRotated):
+		reachability.noteResponse(report.pool, c.began)
+	case errors.Is(report.err, errSilent):
+		reachability.noteFailure(c, c.patience)
+	default:
+		reachability.noteFailure(c, 0)
+	}
 	return c.failures.finalDenial(c.endpointCount)
 }
 

@@ -95,6 +95,7 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 		now:          now,
 		log:          c.log,
 	}
+	c.transport.monitor = newMonitor(running, c.transport)
 	return c, nil
 }
 

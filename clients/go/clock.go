@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -31,8 +32,14 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // together do not retry together.
 func backoff(retries int, first, longest time.Duration) time.Duration {
 	d := min(first<<min(retries, 16), longest)
-	return d/2 + rand.N(d/2)
+	return randomBetween(d/2, d)
 }
+
+func randomBetween(shortest, longest time.Duration) time.Duration {
+	return shortest + rand.N(longest-shortest)
+}
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
 // millis is a duration in the unit of the HTTP API.
 type millis int64

@@ -42,6 +42,9 @@ func (f *fakeCluster) serveStream(w http.ResponseWriter, req *http.Request, r fa
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Connection", "close")
 	text, heartbeat := "retry: 1000\n\n", eventText("progress", nil)
+	if r.action == "notices" {
+		text, heartbeat = eventText("leader", object{"leader": f.state().leader}), eventText("heartbeat", nil)
+	}
 	for stream.ctx.Err() == nil {
 		if !stream.isFrozen.Load() {
 			_, _ = io.WriteString(w, text)
@@ -71,6 +74,8 @@ func (s *fakeStream) write(text string) {
 	}
 	synctest.Wait()
 }
+
+func (s *fakeStream) send(name string, fields object) { s.write(eventText(name, fields)) }
 
 func (s *fakeStream) sendWithID(id, name string, fields object) {
 	s.write("id: " + id + "\n" + eventText(name, fields))

@@ -191,6 +191,13 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 
 func (f *fakeCluster) respond(req *http.Request, r fakeRequest) (status int, body object) {
 	s, arrival := f.state(), time.Now()
+	if r.action == "notices" && !s.servesStreams {
+		// Tests of calls run against nodes without that route, and count only the connections of calls.
+		f.change(func(s *fakeState) {
+			s.conns = slices.DeleteFunc(slices.Clone(s.conns), func(conn net.Conn) bool { return conn == r.conn.pipe })
+		})
+		return http.StatusNotFound, problem("not_found", "")
+	}
 	if s.fault != nil {
 		if status, body, isFaulty := s.fault(r); isFaulty {
 			return status, body
@@ -215,6 +222,8 @@ func (f *fakeCluster) respond(req *http.Request, r fakeRequest) (status int, bod
 func (s *fakeState) execute(r fakeRequest, waited time.Duration) (int, object) {
 	body := object{"requestId": r.RequestID, "token": r.Token, "state": "none"}
 	switch {
+	case r.action == "readyz":
+		return http.StatusOK, object{"ready": true}
 	case r.action == "withdraw":
 		if s.holder == r.RequestID {
 			s.holder = ""
@@ -271,7 +280,7 @@ func (f *fakeCluster) dial(ctx context.Context, _, address string) (net.Conn, er
 		return nil, err
 	}
 	near, far := net.Pipe()
-	var conn net.Conn = nodeConn{far, &nodeAddr{node: node}}
+	var conn net.Conn = nodeConn{far, &nodeAddr{node: node, pipe: far}}
 	if port == "443" {
 		conn = tls.Server(conn, f.state().tls)
 	}
@@ -296,6 +305,7 @@ func buffered(conn net.Conn) net.Conn {
 type nodeAddr struct {
 	net.TCPAddr
 	node string
+	pipe net.Conn
 }
 
 type nodeConn struct {

@@ -16,7 +16,7 @@ var layers = []struct{ name, files string }{
 	{"recipes", `work multi session_recipes election observe watch watch_event inspect worker schedule schedule_registry drain
 		partitions heartbeat`},
 	{"leases", "acquire grant lock watchdog session taken result running_work stub"},
-	{"calls", "transport request call attempt hedge router throttle stall stream stream_reader subscription"},
+	{"calls", "transport request call attempt hedge router throttle stall stream stream_reader subscription monitor hints reachability"},
 	{"connections", "pool dialer connector conn diagnosis lag"},
 	{"settings", "config timeouts headers keyfunc tls pem files errors phase clock clock_linux clock_other"},
 }

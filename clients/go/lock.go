@@ -366,10 +366,18 @@ func (l *Lock) keepAlive(ctx context.Context) {
 		// The work of a starved process stops earlier, which must not leave less time for a renewal.
 		return renewAt.Sub(c.now()) - l.grant.lease.allowance(c.lag.current())
 	}
-	for sleep(ctx, min(untilDue(), clockCheckInterval)) && l.currentLoss() == nil {
-		if untilDue() > 0 && !c.transport.router.claimRefresh() {
+	defer c.transport.monitor.attend()()
+	hint, stopHints := c.transport.monitor.hints.add(l.grant.id)
+	defer stopHints()
+	for {
+		isHinted := hint.wait(ctx, min(untilDue(), clockCheckInterval))
+		if ctx.Err() != nil || l.currentLoss() != nil {
+			return
+		}
+		if !isHinted && untilDue() > 0 && !c.transport.router.claimRefresh() {
 			continue
 		}
+		hint.Stop()
 		if err := l.renew(ctx); err == nil {
 			renewAt, failures = l.grant.lease.renewAt, 0
 		} else if ctx.Err() == nil {

@@ -33,7 +33,8 @@ type pool struct {
 	holdsLocks  func() bool
 	open        context.Context // ends when the pool is closed
 	markClosed  context.CancelFunc
-	respondedAt atomic.Pointer[time.Time] // nil before the first definite response
+	respondedAt atomic.Pointer[time.Time]     // nil before the first definite response
+	late        atomic.Pointer[chan struct{}] // see lateSignal
 
 	mu               sync.Mutex
 	ordinary, urgent dialer
@@ -52,6 +53,7 @@ func newPool(endpoint string, network network, tlsConfig func() *tls.Config, lag
 		holdsLocks: holdsLocks,
 	}
 	p.open, p.markClosed = context.WithCancel(context.Background())
+	p.late.Store(new(make(chan struct{})))
 	p.first.Store(rand.Uint32N(1 << 16))
 	return p
 }
@@ -265,6 +267,12 @@ func (p *pool) doubt(failed route, hasResponded bool) {
 		p.trusted, p.suspect = nil, append(p.suspect, p.trusted...)
 	}
 }
+
+// lateSignal returns a channel that the next call of markAttemptsLate closes.
+func (p *pool) lateSignal() <-chan struct{} { return *p.late.Load() }
+
+// markAttemptsLate makes all calls that wait for this endpoint hedge now.
+func (p *pool) markAttemptsLate() { close(*p.late.Swap(new(make(chan struct{})))) }
 
 func (p *pool) noteResponse() { p.respondedAt.Store(new(time.Now())) }
 

@@ -40,6 +40,8 @@ type request struct {
 	// isRenewal says that no caller waits for the response. Many renewals would hedge
 	// together, so they keep their whole patience.
 	isRenewal bool
+	// isHealthCheck says that a node responds without the leader's help, and that a gateway may lack the route.
+	isHealthCheck bool
 	// mayBeTooLarge says that the response has no pages, so its size is no fault of the endpoint.
 	mayBeTooLarge bool
 
@@ -83,6 +85,7 @@ type response struct {
 	Taken       []takenGrant  `json:"taken"`
 	Tokens      []int64       `json:"tokens"`
 	Holds       []grantedLock `json:"holds"`
+	Ready       bool          `json:"ready"`
 
 	content  []byte
 	isQueued bool

@@ -150,6 +150,19 @@ func (r *router) learn(endpoint string, header http.Header) (cluster string, ok 
 	return cluster, true
 }
 
+// changeLeader follows a notice from one endpoint, and makes the calls at the former leader hedge.
+func (r *router) changeLeader(former, address string, source *pool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	// Behind a gateway, or under another host name, the former leader may be the node that gets the calls.
+	i := r.index(former)
+	suspect := r.pools[max(i, 0)]
+	r.learnLeader(address, r.now())
+	if len(r.pools) > 1 && (i >= 0 || suspect != source) {
+		suspect.markAttemptsLate()
+	}
+}
+
 // learnLeader needs the mutex. The address is "" if the node knows no leader.
 func (r *router) learnLeader(address string, now time.Time) {
 	if address != r.leaderHeader {

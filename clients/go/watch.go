@@ -90,6 +90,10 @@ type watch struct {
 func (w *watch) run(ctx context.Context, yield func(WatchEvent) bool) error {
 	wantsMore := true
 	onEvent := func(raw streamEvent) error {
+		if w.router.claimRefresh() {
+			// A client that only watches makes no other call from which it could learn new members.
+			go w.monitor.reachability.checkHealth(ctx, background, healthCheckTimeout)
+		}
 		event, err := w.receive(raw)
 		if event != nil && ctx.Err() == nil {
 			wantsMore = yield(*event)

@@ -19,7 +19,7 @@ export const mutants: readonly GoMutant[] = [
     'outage longer than the TTL',
     ['watchdog.go', '\tl.watch()\n', ''],
     ['watchdog.go', 'l.remaining(now, lag) <= 0', 'false && l.remaining(now, lag) <= 0'],
-    ['lock.go', ' && l.currentLoss() == nil {', ' {'],
+    ['lock.go', ' || l.currentLoss() != nil {', ' {'],
     ['lock.go', 'revive the lock.\n\tl.check()', ''],
   ),
   mutant('has no safety margin', 'safety margin', ['grant.go', 'Sub(now) - l.margin()', 'Sub(now)']),
