@@ -93,7 +93,8 @@ func (c *Client) scopeOf(session *Session) scope {
 type acquisition struct {
 	options
 	client    *Client
-	name      string    // the lock, or the first lock of a multi-lock
+	name      string // the lock, or the first lock of a multi-lock
+	began     time.Time
 	waitUntil time.Time // with maxWait
 	// mayExist says whether the current request may be queued, granted or in flight.
 	mayExist bool
@@ -115,8 +116,9 @@ func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 	}()
 	ctx, cancel := scope.limit(ctx)
 	defer cancel(nil)
+	a.began = c.now()
 	if a.maxWait != nil {
-		a.waitUntil = c.now().Add(*a.maxWait)
+		a.waitUntil = a.began.Add(*a.maxWait)
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeoutCause(ctx, *a.maxWait+c.timeout, ErrUnavailable)
 		defer stop()
@@ -170,6 +172,7 @@ func (a *acquisition) requestGrants(ctx context.Context) (grants []*grant, err e
 		if err := a.prepare(ctx, g, resp.MustConfirm); err != nil {
 			return nil, err
 		}
+		g.waited = a.client.now().Sub(a.began)
 		grants = append(grants, g)
 	}
 	if slices.ContainsFunc(grants, a.isLate) {

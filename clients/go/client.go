@@ -25,6 +25,7 @@ type Client struct {
 	groups    sync.Map     // has the group of each *partitioner
 	schedules scheduleRegistry
 	work      runningWork
+	listener  *listener // may be nil
 
 	// Close ends these phases in order.
 	serving phase // Its end stops leaders, partitions and the requests of schedules.
@@ -50,7 +51,7 @@ type Client struct {
 }
 
 // New returns a client, or an error if the configuration is invalid. The client
-// connects when it is first used.
+// connects when it is first used, or at once if it has a [Config.Listener].
 func New(config Config) (*Client, error) {
 	return newClient(config, systemClock, network{net.DefaultResolver.LookupHost, new(net.Dialer).DialContext})
 }
@@ -96,7 +97,20 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 		log:          c.log,
 	}
 	c.transport.monitor = newMonitor(running, c.transport)
+	if config.Listener != nil {
+		c.listener = newListener(config.Listener, &c.work, c.log)
+		c.transport.monitor.addListener(c.listener.publishReachability)
+	}
 	return c, nil
+}
+
+// IsReachable reports whether the cluster can serve this client, for example in a readiness
+// probe. It asks the nodes for at most three seconds. It returns false at once if the client
+// is closed, or knows of an outage.
+func (c *Client) IsReachable(ctx context.Context) bool {
+	checking, cancel := c.open.limit(ctx)
+	defer cancel(nil)
+	return c.transport.monitor.reachability.isReachable(checking)
 }
 
 // callWithin makes a call that fails with ErrUnavailable after the timeout.

@@ -29,7 +29,7 @@ const slowClose = 15 * time.Second
 // A [Session] is closed once its last lock is released. If a lock from [Session.Acquire]
 // remains, the whole session is left to expire. Call [Session.Close] first to release it.
 //
-// In the goroutine of the client's own [Work], Close returns at once, and these steps
+// In the goroutine of the client's own [Work] or listener, Close returns at once, and these steps
 // continue in the background. Any other goroutine that the work waits for must write
 // "go client.Close()".
 //
@@ -130,6 +130,7 @@ func (c *Client) shutDown() {
 	c.cleanups.Wait()
 	c.running.end()
 	c.transport.router.close()
+	c.listener.flush()
 	if c.closeErr == nil && c.hasAbandoned.Load() {
 		c.closeErr = errUnconfirmed
 		c.log.Warn(errUnconfirmed.Error())

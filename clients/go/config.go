@@ -71,6 +71,13 @@ type Config struct {
 	// Logger receives warnings about outages and lost locks. The default is
 	// [slog.Default].
 	Logger *slog.Logger
+	// Listener receives grants, releases, losses, late renewals and outages, for example
+	// to record metrics. It gets one event at a time, in order, on a goroutine of its
+	// own, so it cannot delay a renewal. A panic is logged. If it falls 10,000 events
+	// behind, the client drops further ones, and logs that.
+	//
+	// A client with a listener connects at once, and notices an outage even while it is idle.
+	Listener func(ClientEvent) `json:"-"`
 }
 
 func env(name string) string { return strings.TrimSpace(os.Getenv(name)) }

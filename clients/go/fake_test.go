@@ -101,7 +101,10 @@ func (f *fakeCluster) client(config Config, nodes ...string) *Client {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	slices.SortFunc(c.transport.router.pools, func(a, b *pool) int { return strings.Compare(a.endpoint, b.endpoint) })
+	router := c.transport.router
+	router.mu.Lock() // A client with a listener is already connecting.
+	slices.SortFunc(router.pools, func(a, b *pool) int { return strings.Compare(a.endpoint, b.endpoint) })
+	router.mu.Unlock()
 	f.t.Cleanup(func() { _ = c.Close() })
 	return c
 }

@@ -15,10 +15,10 @@ import (
 var layers = []struct{ name, files string }{
 	{"recipes", `work multi session_recipes election observe watch watch_event inspect worker schedule schedule_registry drain
 		partitions heartbeat`},
-	{"leases", "acquire grant lock watchdog session taken result running_work stub"},
+	{"leases", "acquire grant lock watchdog session taken result running_work stub listener lock_events"},
 	{"calls", "transport request call attempt hedge router throttle stall stream stream_reader subscription monitor hints reachability"},
 	{"connections", "pool dialer connector conn diagnosis lag"},
-	{"settings", "config timeouts headers keyfunc tls pem files errors phase clock clock_linux clock_other"},
+	{"settings", "config timeouts headers keyfunc tls pem files errors client_event phase clock clock_linux clock_other"},
 }
 
 // entryPoint has the client and the options of its methods. It assembles the layers, and

@@ -25,6 +25,7 @@ type Lock struct {
 
 	client   *Client // nil for a stub
 	stub     *Stub
+	events   *lockEvents           // may be nil
 	grant    *grant                // only the goroutine uses its lease
 	lease    atomic.Pointer[lease] // a copy of the grant's, for the checks
 	state    atomic.Pointer[lockState]
@@ -86,6 +87,7 @@ func (c *Client) newLock(parent context.Context, g *grant, onLoss func(error)) *
 	}
 	l.renewing, l.stopRenewals = context.WithCancel(c.running)
 	l.state.Store(new(lockState))
+	l.events = newLockEvents(l)
 	return l
 }
 
@@ -296,6 +298,7 @@ func (l *Lock) announce(loss *LostError) {
 		l.onLoss(loss)
 	}
 	l.stopRenewals()
+	l.events.noteLoss(loss)
 }
 
 // finish records that the work has ended with workErr, and waits for the release.
@@ -419,6 +422,7 @@ func (l *Lock) settle() {
 	if l.releaseErr != nil && c.running.Err() == nil && l.grant.session.loss() == nil {
 		c.log.Warn("holdfast: a "+l.grant.kind()+" was lost or not released", l.grant.kind(), l.grant.name, "error", l.releaseErr)
 	}
+	l.events.reportEnd()
 	close(l.settled)
 	if s := l.grant.session; s != nil {
 		if l.releaseErr != nil && s.lease.renewing.Err() == nil {
@@ -453,12 +457,11 @@ func (l *Lock) backgroundRelease() *request {
 
 // deadline returns until when the grant is certain to last.
 func (l *Lock) deadline() time.Time {
-	own := l.grant.lease.deadline
 	if l.grant.session == nil {
-		return own
+		return l.lease.Load().deadline
 	}
-	shared := l.grant.session.lease.lease.Load().deadline
-	if l.grant.hasDeadline() && own.Before(shared) {
+	shared := l.grant.session.lease.deadline()
+	if own := l.grant.lease.deadline; l.grant.hasDeadline() && own.Before(shared) {
 		return own
 	}
 	return shared

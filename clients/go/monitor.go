@@ -66,6 +66,12 @@ func (m *monitor) attend() (leave func()) {
 	}
 }
 
+// addListener keeps the monitor connected, and reports each outage and its end.
+func (m *monitor) addListener(onChange func(isReachable bool, message string)) {
+	m.reachability.listen(onChange)
+	m.addUser("")
+}
+
 func (m *monitor) addUser(leader string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

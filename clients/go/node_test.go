@@ -36,6 +36,9 @@ func TestRealNode(t *testing.T) {
 	t.Run("queue", func(t *testing.T) { testQueue(t, c) })
 	t.Run("schedule", func(t *testing.T) { testSchedule(t, c) })
 	t.Run("partitions", func(t *testing.T) { testPartitions(t, c) })
+	for deadline := time.Now().Add(time.Minute); !c.IsReachable(t.Context()); runtime.Gosched() {
+		wantEqual(t, "the node is reachable", time.Now().Before(deadline), true)
+	}
 	_, err = c.TryAcquire(t.Context(), "payroll/lock")
 	wantErr(t, err, ErrDenied)
 	wantErr(t, c.Close(), nil)

@@ -48,6 +48,21 @@ func newReachability(running context.Context, t *transport) *reachability {
 	return &reachability{transport: t, running: running, recoveries: make(chan struct{}, 1), leaderlessSince: time.Now()}
 }
 
+func (r *reachability) listen(onChange func(isReachable bool, message string)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.onChange = onChange
+	r.startChecking()
+}
+
+// isReachable asks the cluster, because an idle client may know nothing about it.
+func (r *reachability) isReachable(ctx context.Context) bool {
+	r.mu.Lock()
+	isInOutage := r.isInOutage
+	r.mu.Unlock()
+	return !isInOutage && r.checkHealth(ctx, ordinary, outageAfter)
+}
+
 // noteResponse records that a node has completed, rejected or denied a call.
 func (r *reachability) noteResponse(p *pool, callBegan time.Time) {
 	r.lastResponse.Store(&callResponse{p, callBegan, time.Now()})

@@ -37,6 +37,7 @@ func (l *Lock) remaining(now time.Time, lag time.Duration) time.Duration {
 func (l *Lock) publishLease() {
 	c, lease := l.client, l.grant.lease
 	l.lease.Store(&lease)
+	l.events.noteLease(&lease)
 	now := c.now()
 	first := l.remaining(now, c.lag.current())
 	step := (lease.deadline.Sub(now) - first) / alarmCount
