@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 )
@@ -29,7 +30,8 @@ const (
 // Prefer [Client.WithLock] unless the lock must outlive a function.
 //
 // The context limits only the wait. Once Acquire has returned, its end does not
-// affect the lock.
+// affect the lock. If its deadline ends the wait, the error also matches [ErrHeld] if
+// the lock was busy, or [ErrUnavailable] if the cluster did not respond.
 func (c *Client) Acquire(ctx context.Context, name string, opts ...Option) (*Lock, error) {
 	o := options{recipe: recipeLock, isByHand: true}
 	if err := o.apply(opts); err != nil {
@@ -56,7 +58,7 @@ func (c *Client) acquire(ctx context.Context, name string, o options) (*grant, e
 	a := acquisition{client: c, name: name, options: o}
 	grants, err := a.run(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("acquire lock %q: %w", name, withContextErr(ctx, err))
+		return nil, fmt.Errorf("acquire lock %q: %w", name, a.explain(ctx, err))
 	}
 	return grants[0], nil
 }
@@ -98,6 +100,8 @@ type acquisition struct {
 	waitUntil time.Time // with maxWait
 	// mayExist says whether the current request may be queued, granted or in flight.
 	mayExist bool
+	// obstacle is what the request last waited for: ErrHeld, ErrUnavailable or nil.
+	obstacle error
 	reported QueuePosition // the last that onQueued has received
 }
 
@@ -149,6 +153,29 @@ func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 		}
 	}
 }
+
+// explain completes the error of run. At the caller's deadline, it adds why the wait lasted so long.
+func (a *acquisition) explain(ctx context.Context, err error) error {
+	isDeadline := errors.Is(ctx.Err(), context.DeadlineExceeded) && errors.Is(err, context.Cause(ctx))
+	err = withContextErr(ctx, err)
+	if isDeadline && a.obstacle != nil {
+		return &deadlineError{err, a.obstacle}
+	}
+	return err
+}
+
+// A deadlineError also matches the obstacle. It does not wrap that, so work which returns it
+// still only repeats its stop signal.
+type deadlineError struct {
+	err, obstacle error
+}
+
+func (e *deadlineError) Error() string {
+	return e.err.Error() + ": " + strings.TrimPrefix(e.obstacle.Error(), "holdfast: ")
+}
+
+func (e *deadlineError) Unwrap() error        { return e.err }
+func (e *deadlineError) Is(target error) bool { return target == e.obstacle }
 
 var errLateGrant = errors.New("holdfast: the grant arrived too late to be used")
 
@@ -232,7 +259,10 @@ func (a *acquisition) poll(ctx context.Context) (*response, error) {
 	matches := func(r *response) bool {
 		return r.RequestID == body.RequestID && (r.isQueued || len(r.Locks) == len(body.Locks))
 	}
-	for pollMax := a.firstPoll(); ; pollMax = longPoll {
+	if a.obstacle == nil && ctx.Err() == nil {
+		a.obstacle = ErrUnavailable // A node has yet to respond.
+	}
+	for pollMax := a.firstPoll(ctx); ; pollMax = longPoll {
 		acquire := &request{
 			method:   http.MethodPost,
 			path:     path + "/acquire",
@@ -244,9 +274,13 @@ func (a *acquisition) poll(ctx context.Context) (*response, error) {
 		}
 		resp, err := c.transport.do(ctx, acquire)
 		a.mayExist = a.mayExist || acquire.isInDoubt() || err == nil || errors.Is(err, errWrongName)
+		if err != nil && acquire.hasFailed {
+			a.obstacle = ErrUnavailable
+		}
 		if err != nil || !resp.isQueued {
 			return resp, err
 		}
+		a.obstacle = ErrHeld
 		a.reportPosition(QueuePosition{resp.Sequence, resp.Position})
 		// Cluster time stops during an outage, so the cluster may consider the wait far from over.
 		if a.maxWait != nil && c.now().Sub(a.waitUntil) > time.Second {
@@ -258,9 +292,13 @@ func (a *acquisition) poll(ctx context.Context) (*response, error) {
 }
 
 // firstPoll is 0 for a caller that asks for its position, which costs a waiter one more request.
-func (a *acquisition) firstPoll() time.Duration {
+// It ends well before the caller's deadline, because only a response shows that the lock is busy.
+func (a *acquisition) firstPoll(ctx context.Context) time.Duration {
 	if a.onQueued != nil {
 		return 0
+	}
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 4*firstPoll {
+		return max(time.Until(deadline)/4, 0)
 	}
 	return firstPoll
 }

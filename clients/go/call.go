@@ -159,6 +159,7 @@ func (c *call) record(report report) (denial error) {
 		report.misconfiguration = report.err
 	}
 	c.failures[report.pool.endpoint] = report
+	c.request.hasFailed = c.request.hasFailed || !report.isEarly
 	switch reachability := c.monitor.reachability; {
 	case report.isEarly:
 	case isDenial(report.err) || errors.Is(report.err, errKeyRotated):

@@ -10,7 +10,8 @@ import (
 
 // The errors of this package wrap these values. Test for them with [errors.Is].
 var (
-	// ErrHeld means that the lock was not free within the allowed wait.
+	// ErrHeld means that the lock was not free within [MaxWait], or before the
+	// deadline of the context.
 	ErrHeld = errors.New("holdfast: the lock is held")
 	// ErrLost means that the lock is lost, or may be. [LostError] has the details.
 	ErrLost = errors.New("holdfast: the lock is lost")
@@ -22,8 +23,8 @@ var (
 	// ErrClosed means that [Client.Close] or [Session.Close] was called.
 	ErrClosed = errors.New("holdfast: the client is closed")
 	// ErrUnavailable means that no node completed a call within
-	// [Config.Timeout], or that a gateway changed the name in it. The call may
-	// have taken effect.
+	// [Config.Timeout] or before the deadline of an acquire, or that a gateway
+	// changed the name in it. The call may have taken effect.
 	ErrUnavailable = errors.New("holdfast: the cluster is unavailable")
 	// ErrDenied means that the key is missing or invalid, or that its identity
 	// lacks a permission.

@@ -443,3 +443,49 @@ func TestPastStallDoesNotCostNewLocks(t *testing.T) {
 		wantErr(t, lock.Release(), nil)
 	})
 }
+
+func TestDeadlineTellsABusyLockFromAnUnavailableCluster(t *testing.T) {
+	fail := func(status int, code string) func(*fakeCluster) {
+		return func(f *fakeCluster) { f.fail(status, code, always) }
+	}
+	tests := map[string]struct {
+		timeout, faultAfter time.Duration
+		fault               func(*fakeCluster)
+		want                error
+	}{
+		"busy":                          {10 * time.Second, 0, (*fakeCluster).heal, ErrHeld},
+		"busy, within the first poll":   {200 * time.Millisecond, 0, (*fakeCluster).heal, ErrHeld},
+		"no quorum":                     {time.Second, 0, fail(http.StatusServiceUnavailable, "no_leader"), ErrUnavailable},
+		"silent":                        {200 * time.Millisecond, 0, fail(0, ""), ErrUnavailable},
+		"outage while the caller waits": {20 * time.Second, time.Second, fail(0, ""), ErrUnavailable},
+		"busy after a failover":         {5 * time.Second, 0, func(f *fakeCluster) { f.fail(0, "", at("a")) }, ErrHeld},
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, f *fakeCluster) {
+				f.holdElsewhere()
+				time.AfterFunc(test.faultAfter, func() { test.fault(f) })
+				synctest.Wait()
+				ctx, cancel := context.WithTimeoutCause(t.Context(), test.timeout, errWork)
+				defer cancel()
+				err := f.client(Config{}, "a", "b").WithLock(ctx, "lock", succeed)
+				wantErr(t, err, context.DeadlineExceeded)
+				wantErr(t, err, errWork)
+				wantErr(t, err, test.want)
+				wantEqual(t, "matches both", errors.Is(err, ErrHeld) && errors.Is(err, ErrUnavailable), false)
+				wantEqual(t, "is a failure of enclosing work", result{workErr: err, stop: stopSignalOf(ctx)}.hasFailed(), false)
+			})
+		})
+	}
+}
+
+func TestCanceledWaitBlamesNeitherTheLockNorTheCluster(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		f.holdElsewhere()
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, cancel)
+		err := f.client(Config{}, "a").WithLock(ctx, "lock", succeed)
+		wantErr(t, err, context.Canceled)
+		wantEqual(t, "has a further cause", errors.Is(err, ErrHeld) || errors.Is(err, ErrUnavailable), false)
+	})
+}

@@ -57,7 +57,7 @@ func (c *Client) acquireAll(ctx context.Context, names []string, o options, opts
 	a := acquisition{client: c, name: names[0], options: o}
 	grants, err := a.run(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("acquire locks %q: %w", names, withContextErr(ctx, err))
+		return nil, fmt.Errorf("acquire locks %q: %w", names, a.explain(ctx, err))
 	}
 	return grants, nil
 }

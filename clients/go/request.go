@@ -45,6 +45,7 @@ type request struct {
 	// mayBeTooLarge says that the response has no pages, so its size is no fault of the endpoint.
 	mayBeTooLarge bool
 
+	hasFailed  bool         // whether an attempt has failed or was late; only the caller's goroutine uses it
 	unresolved atomic.Int32 // attempts that were sent, and whose effect is unknown
 	hasRotated atomic.Bool  // an attempt was denied, and there were newer credentials
 }
