@@ -201,3 +201,25 @@ func TestMetadataIsMeasuredAsANodeMeasuresIt(t *testing.T) {
 		wantText(t, fmt.Sprint(c.Lead(ctx, "lock", succeed, Value(text+"e"))), "invalid size of Value 4097")
 	})
 }
+
+func TestLeaderHasMetadataBesideItsValue(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		proclaim := func(ctx context.Context, lock *Lock) error { return lock.Proclaim(ctx, 2) }
+		wantErr(t, c.Lead(t.Context(), "lock", proclaim, Metadata(object{"area": "eu"}), Value(1)), nil)
+		wantText(t, string(f.received("acquire")[0].body), `"metadata":{"value":1,"area":"eu"}`)
+		wantText(t, string(f.received("proclaim")[0].body), `"metadata":{"value":2,"area":"eu"}`)
+
+		wantErr(t, c.Lead(t.Context(), "lock", succeed, Metadata(object{})), nil)
+		wantText(t, string(f.received("acquire")[1].body), `"metadata":{"value":null}`)
+
+		wantText(t, c.Lead(t.Context(), "lock", succeed, Metadata(object{"value": 1})).Error(), "pass it as Value")
+		half := strings.Repeat("x", 2048)
+		wantText(t, c.Lead(t.Context(), "lock", succeed, Value(half), Metadata(object{"area": half})).Error(), "size of Value and Metadata")
+	})
+}
+
+func TestMisplacedOptionListsItsMethods(t *testing.T) {
+	err := (&options{recipe: recipeSchedule}).apply([]Option{OnQueued(nil)})
+	wantEqual(t, "message", err.Error(), "holdfast: OnQueued applies only to WithLock, Acquire, TryAcquire, WithLocks, AcquireAll, Once and Lead")
+}

@@ -16,8 +16,7 @@ import (
 // fix. That includes [ErrDenied], unless [RetryDenied] is set.
 func (c *Client) Lead(ctx context.Context, name string, work Work, opts ...Option) error {
 	o := options{recipe: recipeLead}
-	// The cluster recognizes an election by its value.
-	if err := o.apply(append([]Option{Value(nil)}, opts...)); err != nil {
+	if err := o.apply(opts); err != nil {
 		return err
 	}
 	if o.onError == nil {
@@ -62,7 +61,7 @@ func (o *options) campaignsAfter(err error) bool {
 }
 
 // Proclaim replaces the [Value] that a leader publishes, for the rest of its term.
-// It applies only to the lock of [Client.Lead].
+// Its [Metadata] stays as it is. It applies only to the lock of [Client.Lead].
 func (l *Lock) Proclaim(ctx context.Context, value any) error {
 	if err := l.proclaim(ctx, value); err != nil {
 		return fmt.Errorf("proclaim in election %q: %w", l.grant.name, withContextErr(ctx, err))
@@ -74,7 +73,7 @@ func (l *Lock) proclaim(ctx context.Context, value any) error {
 	if !l.grant.isLeader {
 		return errors.New("holdfast: Proclaim applies only to Lead")
 	}
-	metadata, err := encodeValue(value)
+	metadata, err := leaderMetadata(value, l.grant.metadata)
 	if err != nil {
 		return fmt.Errorf("holdfast: %w", err)
 	}

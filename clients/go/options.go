@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -12,12 +13,12 @@ import (
 // not apply to the method that receives it, the method returns an error.
 type Option func(*options) error
 
-// A recipe is a use of a lock. Its value names the methods in errors.
+// A recipe is a use of a lock. Its value lists the methods in errors.
 type recipe string
 
 const (
-	recipeLock  recipe = "WithLock, Acquire and TryAcquire"
-	recipeMulti recipe = "WithLocks and AcquireAll"
+	recipeLock  recipe = "WithLock, Acquire, TryAcquire"
+	recipeMulti recipe = "WithLocks, AcquireAll"
 	recipeOnce  recipe = "Once"
 	recipeLead  recipe = "Lead"
 
@@ -29,7 +30,9 @@ const (
 type options struct {
 	recipe      recipe
 	body        acquireBody
-	maxWait     *time.Duration // nil waits until the context ends
+	value       any             // of a leader
+	metadata    json.RawMessage // without that value
+	maxWait     *time.Duration  // nil waits until the context ends
 	onError     func(error)
 	onQueued    func(QueuePosition)
 	retryDenied bool
@@ -74,6 +77,14 @@ func (o *options) apply(opts []Option) error {
 		if err := opt(o); err != nil {
 			return fmt.Errorf("holdfast: %w", err)
 		}
+	}
+	o.body.Metadata = o.metadata
+	if o.recipe == recipeLead {
+		metadata, err := leaderMetadata(o.value, o.metadata)
+		if err != nil {
+			return fmt.Errorf("holdfast: %w", err)
+		}
+		o.body.Metadata = metadata
 	}
 	switch body := o.body; {
 	case o.recipe == recipeSession && (o.maxWait != nil || body.MinHold+body.MaxHold+body.LockDelay > 0):
@@ -175,36 +186,46 @@ func Permits(n int) Option {
 // Value makes [Client.Lead] publish the JSON encoding of v, such as the
 // leader's address, as [Holder.Value]. It is limited to 4 KiB.
 func Value(v any) Option {
-	return func(o *options) (err error) {
-		o.body.Metadata, err = encodeValue(v)
-		return errors.Join(o.require(recipeLead, "Value"), err)
+	return func(o *options) error {
+		o.value = v
+		return o.require(recipeLead, "Value")
 	}
 }
 
-// encodeValue returns the metadata of a leader.
-func encodeValue(v any) (json.RawMessage, error) {
-	metadata, err := encodeJSON(map[string]any{"value": v})
+// leaderMetadata combines a leader's value with its other metadata, which may be nil. The
+// cluster recognizes an election by the value being the first field.
+func leaderMetadata(value any, others json.RawMessage) (json.RawMessage, error) {
+	metadata, err := encodeJSON(map[string]any{"value": value})
 	if err != nil {
 		return nil, fmt.Errorf("invalid Value: %w", err)
 	}
-	return metadata, inRange("size of Value", len(metadata), 0, 4096)
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(others, &fields) // Without metadata, there are no fields.
+	if len(fields) == 0 {
+		return metadata, inRange("size of Value", len(metadata), 0, 4096)
+	}
+	if _, hasValue := fields["value"]; hasValue {
+		return nil, errors.New(`the Metadata of a leader cannot have the field "value": pass it as Value`)
+	}
+	metadata = fmt.Appendf(nil, "%s,%s", metadata[:len(metadata)-1], others[1:])
+	return metadata, inRange("size of Value and Metadata", len(metadata), 0, 4096)
 }
 
 // Metadata attaches the JSON encoding of v to a lock or a [Session], where other clients
 // can read it, as in [Holder.Metadata]. It must be a JSON object of at most 4 KiB, so pass
-// a struct or a map. A leader publishes a [Value] instead.
+// a struct or a map. A leader's metadata also has its [Value], in the field "value".
 func Metadata(v any) Option {
 	return func(o *options) (err error) {
-		o.body.Metadata, err = encodeJSON(v)
+		o.metadata, err = encodeJSON(v)
 		if err != nil {
 			return fmt.Errorf("invalid Metadata: %w", err)
 		}
-		if o.body.Metadata[0] != '{' {
+		if o.metadata[0] != '{' {
 			return errors.New("invalid Metadata: it must be encoded as a JSON object, so pass a struct or a map")
 		}
 		return errors.Join(
-			o.require(recipeLock, "Metadata", recipeMulti, recipeOnce, recipeSession),
-			inRange("size of Metadata", len(o.body.Metadata), 0, 4096),
+			o.require(recipeLock, "Metadata", recipeMulti, recipeOnce, recipeLead, recipeSession),
+			inRange("size of Metadata", len(o.metadata), 0, 4096),
 		)
 	}
 }
@@ -285,8 +306,12 @@ func (o *options) require(r recipe, option string, others ...recipe) error {
 	if o.recipe == r || slices.Contains(others, o.recipe) {
 		return nil
 	}
+	methods := string(r)
 	for _, other := range others {
-		r += " and " + other
+		methods += ", " + string(other)
 	}
-	return fmt.Errorf("%s applies only to %s", option, r)
+	if most, last, hasSeveral := strings.CutLast(methods, ", "); hasSeveral {
+		methods = most + " and " + last
+	}
+	return fmt.Errorf("%s applies only to %s", option, methods)
 }
