@@ -136,7 +136,7 @@ func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 		grants, err := a.requestGrants(ctx)
 		rejection := asAPIError(err)
 		if a.session != nil && ctx.Err() == nil && rejection.endsSession() {
-			a.session.lease.loseUnlessFinished(rejection.endedBy, rejection.Detail)
+			a.session.lease.loseUnlessFinished(rejection.endedBy, rejection.lossDetail())
 		}
 		if err != nil && a.session.loss() != nil {
 			return nil, a.session.loss()

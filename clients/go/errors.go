@@ -97,6 +97,14 @@ func (e *APIError) endsSession() bool {
 	return e.Code == "session_ended" || e.Code == "session_unknown"
 }
 
+// lossDetail explains the loss that a rejection reports. A node does not remember how a session has ended.
+func (e *APIError) lossDetail() string {
+	if e.endsSession() && e.endedBy == "" {
+		return "it was closed by another caller, such as an operator, or it has expired"
+	}
+	return e.Detail
+}
+
 // asAPIError returns the [APIError] in err, or else an empty one.
 func asAPIError(err error) *APIError {
 	if apiErr, ok := errors.AsType[*APIError](err); ok {

@@ -406,7 +406,7 @@ func (l *Lock) renew(ctx context.Context) error {
 		l.grant.lease.extend(resp)
 		l.publishLease()
 	} else if rejection := asAPIError(err); rejection.Code == "token_stale" || rejection.endsSession() {
-		l.loseUnlessFinished(rejection.endedBy, rejection.Detail)
+		l.loseUnlessFinished(rejection.endedBy, rejection.lossDetail())
 	}
 	return err
 }

@@ -445,3 +445,11 @@ func TestASessionRejectsOptionsThatItWouldIgnore(t *testing.T) {
 		}
 	})
 }
+
+func TestSessionThatAnotherCallerHasClosedSaysSo(t *testing.T) {
+	simulateSession(t, func(t *testing.T, f *fakeSession, s *Session) {
+		f.change(func(s *fakeSessionState) { s.isClosed = true })
+		advance(sessionTTL / 2)
+		wantText(t, s.Err().Error(), "session s-1 is lost: it was closed by another caller")
+	})
+}
