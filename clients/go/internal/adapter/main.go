@@ -19,12 +19,12 @@ import (
 )
 
 type command struct {
-	Cell, Command, Recipe, Endpoint, Key, KeyFile, Lock, Mode, Value           string
+	Cell, Command, Recipe, Endpoint, Key, KeyFile, Lock, Mode, Value, After    string
 	Metadata                                                                   json.RawMessage
 	Cron, TimeZone, Session                                                    string
-	Endpoints, Names                                                           []string
+	Endpoints, Names, Locks                                                    []string
 	Token, TTLMs, MaxHoldMs, TimeoutMs, BusyMs                                 int64
-	Environment, ReportQueue                                                   bool
+	Environment, ReportQueue, Prefix                                           bool
 	Limit, Count                                                               int
 	MaxPartitions, MaxAttempts                                                 *int
 	RetryMs, HealthyAfterMs, LockDelayMs, CatchUpMs, JitterMs, StartDeadlineMs *int
@@ -37,8 +37,11 @@ var errWorkFailed = errors.New("the work failed")
 
 func main() {
 	write(fields{
-		"recipes":  []string{"acquire", "withLock", "once", "lead"},
-		"features": []string{"endpoints", "keyFile", "schedule", "partitions", "environment", "closeInside", "sessions", "sequence", "inspect"},
+		"recipes": []string{"acquire", "withLock", "once", "lead"},
+		"features": []string{
+			"endpoints", "keyFile", "schedule", "partitions", "environment", "closeInside", "sessions", "sequence", "inspect",
+			"notices", "tryLock", "withLocks", "observe", "watch", "listener",
+		},
 	})
 	clients, cells := map[string]*holdfast.Client{}, map[string]*cell{}
 	for input := json.NewDecoder(os.Stdin); ; {
@@ -57,6 +60,9 @@ func main() {
 			if cmd.KeyFile == "" {
 				config.Key = cmd.Key
 			}
+			if cmd.Recipe == "listen" {
+				config.Listener = func(event holdfast.ClientEvent) { reportClientEvent(cmd.Cell, event) }
+			}
 			client, err := holdfast.New(config)
 			if err != nil {
 				write(fields{"cell": cmd.Cell, "report": "settled", "code": "invalid_option", "message": err.Error()})
@@ -72,21 +78,33 @@ func main() {
 			c.session = sharedSession(c.client, cmd)
 		}
 		cells[cmd.Cell] = c
+		if cmd.Recipe == "listen" {
+			c.isListener = true
+			c.report("listening", fields{})
+			continue
+		}
 		go func() { c.report("settled", describe(c.run(ctx, cmd))) }()
 	}
 }
 
+// A holding is the lock or the multi-lock of a cell.
+type holding struct {
+	token int64
+	err   func() error
+}
+
 type cell struct {
-	name     string
-	isWorker bool
-	client   *holdfast.Client
-	locker   locker
-	session  func() (*holdfast.Session, error) // nil without one
-	stop     context.CancelFunc
-	lock     atomic.Pointer[holdfast.Lock]
-	results  chan error   // what the work returns
-	closings chan command // makes the work close the client
-	works    sync.Map     // by token, a *cell for each running work of a schedule or of partitions
+	name       string
+	isWorker   bool
+	isListener bool
+	client     *holdfast.Client
+	locker     locker
+	session    func() (*holdfast.Session, error) // nil without one
+	stop       context.CancelFunc
+	held       atomic.Pointer[holding]
+	results    chan error   // what the work returns
+	closings   chan command // makes the work close the client
+	works      sync.Map     // by token, a *cell for each running work of a schedule or of partitions
 
 	usesEnvironment bool
 }
@@ -99,7 +117,7 @@ func (c *cell) obey(cmd command) {
 	}
 	switch cmd.Command {
 	case "check":
-		c.report("checked", fields{"token": c.lock.Load().Token(), "held": c.lock.Load().Err() == nil})
+		c.check()
 	case "return":
 		c.results <- nil
 	case "throw":
@@ -113,6 +131,15 @@ func (c *cell) obey(cmd command) {
 	case "closeInside":
 		c.closings <- cmd
 	}
+}
+
+func (c *cell) check() {
+	if c.isListener {
+		go func() { c.report("checked", fields{"reachable": c.client.IsReachable(context.Background())}) }()
+		return
+	}
+	held := c.held.Load()
+	c.report("checked", fields{"token": held.token, "held": held.err() == nil})
 }
 
 func (c *cell) close(cmd command) {
@@ -134,6 +161,10 @@ func (c *cell) run(ctx context.Context, start command) error {
 		return c.inspect(ctx, start.Lock)
 	case "list":
 		return c.list(ctx, start.Lock)
+	case "observe":
+		return c.observe(ctx, start.Lock)
+	case "watch":
+		return c.watch(ctx, start)
 	}
 	opts := []holdfast.Option{holdfast.TTL(time.Duration(start.TTLMs) * time.Millisecond)}
 	if c.session != nil {
@@ -154,12 +185,15 @@ func (c *cell) run(ctx context.Context, start command) error {
 	if start.MaxHoldMs > 0 {
 		opts = append(opts, holdfast.MaxHold(time.Duration(start.MaxHoldMs)*time.Millisecond))
 	}
-	if start.TimeoutMs > 0 {
+	if start.TimeoutMs > 0 && start.Recipe != "tryLock" {
 		opts = append(opts, holdfast.MaxWait(time.Second))
 	}
 	onError := holdfast.OnError(func(err error) { c.report("error", describe(err)) })
 	if c.isWorker {
 		return c.runWorker(ctx, start, append(opts, onError))
+	}
+	if start.Recipe == "withLocks" {
+		return c.locker.WithLocks(ctx, start.Locks, c.workUnderAll, opts...)
 	}
 	switch start.Mode {
 	case "shared":
@@ -168,8 +202,12 @@ func (c *cell) run(ctx context.Context, start command) error {
 		opts = append(opts, holdfast.Semaphore(start.Limit))
 	}
 	switch start.Recipe {
-	case "acquire":
-		lock, err := c.locker.Acquire(ctx, start.Lock, opts...)
+	case "acquire", "tryLock":
+		acquire := c.locker.Acquire
+		if start.Recipe == "tryLock" {
+			acquire = c.locker.TryAcquire
+		}
+		lock, err := acquire(ctx, start.Lock, opts...)
 		if err != nil {
 			return err
 		}
@@ -192,6 +230,8 @@ func (c *cell) run(ctx context.Context, start command) error {
 // A locker is a client or a session.
 type locker interface {
 	Acquire(context.Context, string, ...holdfast.Option) (*holdfast.Lock, error)
+	TryAcquire(context.Context, string, ...holdfast.Option) (*holdfast.Lock, error)
+	WithLocks(context.Context, []string, func(context.Context, *holdfast.MultiLock) error, ...holdfast.Option) error
 	WithLock(context.Context, string, holdfast.Work, ...holdfast.Option) error
 	Lead(context.Context, string, holdfast.Work, ...holdfast.Option) error
 }
@@ -308,11 +348,26 @@ func (c *cell) runWorker(ctx context.Context, start command, opts []holdfast.Opt
 }
 
 func (c *cell) work(ctx context.Context, lock *holdfast.Lock) error {
-	c.lock.Store(lock)
+	c.held.Store(&holding{lock.Token(), lock.Err})
 	c.report("started", fields{
 		"token": lock.Token(), "sequence": lock.Sequence(), "partition": lock.Partition(),
 		"run": lock.Run(), "attempt": lock.Attempt(), "plannedAt": lock.PlannedAt().UnixMilli(),
 	})
+	return c.awaitResult(ctx)
+}
+
+func (c *cell) workUnderAll(ctx context.Context, multi *holdfast.MultiLock) error {
+	var tokens []int64
+	for _, lock := range multi.Locks() {
+		tokens = append(tokens, lock.Token())
+	}
+	c.held.Store(&holding{tokens[0], multi.Err})
+	c.report("started", fields{"token": tokens[0], "tokens": tokens, "sequence": multi.Sequence()})
+	return c.awaitResult(ctx)
+}
+
+// awaitResult obeys the driver's commands to the work.
+func (c *cell) awaitResult(ctx context.Context) error {
 	for stop := ctx.Done(); ; {
 		select {
 		case err := <-c.results:
@@ -320,14 +375,14 @@ func (c *cell) work(ctx context.Context, lock *holdfast.Lock) error {
 		case cmd := <-c.closings:
 			c.close(cmd)
 		case <-stop:
-			c.reportStop(lock, context.Cause(ctx))
+			c.reportStop(context.Cause(ctx))
 			stop = nil
 		}
 	}
 }
 
-func (c *cell) reportStop(lock *holdfast.Lock, cause error) {
-	stopped := fields{"token": lock.Token(), "code": codeOf(cause), "endedBy": nil}
+func (c *cell) reportStop(cause error) {
+	stopped := fields{"token": c.held.Load().token, "code": codeOf(cause), "endedBy": nil}
 	if loss, ok := errors.AsType[*holdfast.LostError](cause); ok && loss.EndedBy != "" {
 		stopped["endedBy"] = loss.EndedBy
 	}
