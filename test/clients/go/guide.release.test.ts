@@ -1,4 +1,4 @@
-// Compiles and runs the Go code of the manual, with a real node and gocron.
+// Compiles and runs the Go code of the manual, with a real node, gocron and Prometheus's client.
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -26,10 +26,14 @@ function workerIn(page: string): string {
   return `func ${page}(ctx context.Context, client *holdfast.Client) error {\n${statement}return err\n}`
 }
 
-t.test('the workers run, and gocron executes each run once', { ...options }, async (t) => {
+t.test('the functions run, and gocron executes each run once', { ...options }, async (t) => {
   const directory = join(root, 'test/clients/go/guide')
-  const imports = ['context', 'log', 'maps', 'slices', 'time']
-  imports.push('github.com/go-co-op/gocron/v2', 'holdfast.invalid/holdfast')
+  const imports = [
+    ...['context', 'log', 'maps', 'net/http', 'slices', 'strings', 'time'],
+    ...['', '/promauto', '/promhttp'].map((path) => `github.com/prometheus/client_golang/prometheus${path}`),
+    'github.com/go-co-op/gocron/v2',
+    'holdfast.invalid/holdfast',
+  ]
   const source = [
     'package main',
     ...imports.map((path) => `import "${path}"`),
@@ -49,6 +53,11 @@ t.test('the workers run, and gocron executes each run once', { ...options }, asy
     'session: <nil>',
     'watch: context canceled',
     'indexers/10.0.0.8 has the metadata {"zone":"b"}',
+    'ready while open: 200',
+    'ready after Close: 503',
+    'holdfast_lock_hold_duration_seconds_count{category="orders"} 2',
+    'holdfast_lock_losses_total{category="orders",ended_by="max_hold"} 1',
+    'holdfast_lock_wait_duration_seconds_count{category="orders"} 2',
   ])
 })
 

@@ -7,14 +7,18 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/go-co-op/gocron/v2"
 	"github.com/google/uuid"
 	_ "github.com/jackc/pgx/v5/stdlib" // The drill builds its application in this module.
 	"github.com/jonboulle/clockwork"
+	_ "github.com/prometheus/client_golang/prometheus/promhttp" // The guide's functions need this module.
 	"holdfast.invalid/holdfast"
 )
 
@@ -33,6 +37,36 @@ func main() {
 	check(logIndexers(context.Background(), client))
 	check(lock.Release())
 	check(client.Close())
+	printMetrics()
+}
+
+// printMetrics releases one lock and loses another, and prints what the client's server reports.
+func printMetrics() {
+	mux := http.NewServeMux()
+	get := func(path string) *httptest.ResponseRecorder {
+		response := httptest.NewRecorder()
+		mux.ServeHTTP(response, httptest.NewRequest(http.MethodGet, path, nil))
+		return response
+	}
+	log.SetOutput(os.Stderr)
+	client := must(newMonitoredClient(mux))
+	fmt.Println("ready while open:", get("/readyz").Code)
+	check(must(client.Acquire(context.Background(), "orders/1")).Release())
+	lost := must(client.Acquire(context.Background(), "orders/2", holdfast.MaxHold(time.Second)))
+	<-lost.Context().Done()
+	check(client.Close())
+	fmt.Println("ready after Close:", get("/readyz").Code)
+
+	// The loss is the last event, and the listener may not have received it yet.
+	metrics := ""
+	for !strings.Contains(metrics, "holdfast_lock_losses_total{") {
+		metrics = get("/metrics").Body.String()
+	}
+	for line := range strings.Lines(get("/metrics").Body.String()) {
+		if strings.HasPrefix(line, "holdfast_") && (strings.Contains(line, "_count{") || strings.Contains(line, "_total{")) {
+			fmt.Print(line)
+		}
+	}
 }
 
 // untilLogged runs a worker until its work has logged the text.
