@@ -101,8 +101,9 @@ type acquisition struct {
 	// mayExist says whether the current request may be queued, granted or in flight.
 	mayExist bool
 	// obstacle is what the request last waited for: ErrHeld, ErrUnavailable or nil.
-	obstacle error
-	reported QueuePosition // the last that onQueued has received
+	obstacle     error
+	leaveMonitor func()        // nil until a request is queued
+	reported     QueuePosition // the last that onQueued has received
 }
 
 // run returns a grant for each lock. Close waits for the release of each.
@@ -113,6 +114,9 @@ func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 		return nil, err
 	}
 	defer func() {
+		if a.leaveMonitor != nil {
+			a.leaveMonitor()
+		}
 		if grants == nil {
 			a.withdraw()
 		}
@@ -128,7 +132,6 @@ func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 		defer stop()
 	}
 
-	defer c.transport.monitor.attend()()
 	a.body.Owner = c.owner
 	for {
 		c.lag.probe() // An outdated lag could end the lock at once.
@@ -281,6 +284,10 @@ func (a *acquisition) poll(ctx context.Context) (*response, error) {
 			return resp, err
 		}
 		a.obstacle = ErrHeld
+		if a.leaveMonitor == nil {
+			// A slow call is no wait, so the monitor adds no handshake to a slow cluster.
+			a.leaveMonitor = c.transport.monitor.attend(c.now().Sub(a.began))
+		}
 		a.reportPosition(QueuePosition{resp.Sequence, resp.Position})
 		// Cluster time stops during an outage, so the cluster may consider the wait far from over.
 		if a.maxWait != nil && c.now().Sub(a.waitUntil) > time.Second {

@@ -369,7 +369,7 @@ func (l *Lock) keepAlive(ctx context.Context) {
 		// The work of a starved process stops earlier, which must not leave less time for a renewal.
 		return renewAt.Sub(c.now()) - l.grant.lease.allowance(c.lag.current())
 	}
-	defer c.transport.monitor.attend()()
+	defer c.transport.monitor.attend(0)()
 	hint, stopHints := c.transport.monitor.hints.add(l.grant.id)
 	defer stopHints()
 	for {

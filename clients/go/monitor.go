@@ -54,11 +54,11 @@ func newMonitor(running context.Context, t *transport) *monitor {
 	return &monitor{transport: t, running: running, reachability: newReachability(running, t), backoff: noticeBackoffFirst}
 }
 
-// attend keeps the monitor connected during a lease or a wait, if that lasts.
-func (m *monitor) attend() (leave func()) {
-	router := m.transport.router
-	leader := router.leaderEndpoint() // It may fail before the monitor connects.
-	timer := time.AfterFunc(monitorDelay, func() { m.addUser(cmp.Or(leader, router.leaderEndpoint())) })
+// attend keeps the monitor connected during a lease or a wait, if that lasts. It has lasted
+// for the elapsed time already.
+func (m *monitor) attend(elapsed time.Duration) (leave func()) {
+	leader := m.transport.router.leaderEndpoint() // It may fail before the monitor connects.
+	timer := time.AfterFunc(monitorDelay-elapsed, func() { m.addUser(leader) })
 	return func() {
 		if !timer.Stop() {
 			m.removeUser()

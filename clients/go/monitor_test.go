@@ -45,7 +45,10 @@ func TestMonitorConnectsOnlyWhileALeaseOrAWaitLasts(t *testing.T) {
 			advance(monitorDelay - time.Millisecond)
 			wantErr(t, lock.Release(), nil)
 		}
-		wantEqual(t, "streams for short holds", len(f.received("notices")), 0)
+		f.delayResponses(monitorDelay+time.Millisecond, always)
+		wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
+		f.heal()
+		wantEqual(t, "streams for short holds and slow calls", len(f.received("notices")), 0)
 
 		lock := f.holdWithMonitor(c)
 		wantEqual(t, "is at the leader", f.stream().node == "a", false)

@@ -102,7 +102,11 @@ export const mutants: readonly GoMutant[] = [
     'poll+3*a.claim.patience',
   ]),
   mutant('ignores Retry-After', 'own waiters behind a rate limit', ['call.go', 't.throttle.wait(ctx)', '']),
-  mutant('ends a campaign despite RetryDenied', 'key that arrives late', ['election.go', 'o.retryDenied && ', 'false && ']),
+  mutant('ends a campaign despite RetryDenied', 'key that arrives late', [
+    'election.go',
+    'o.retryDenied && ',
+    'false && ',
+  ]),
   mutant('leaves a lost lock to expire', 'release of a lost lock', ['lock.go', 'isFirst && loss', 'false && loss']),
   mutant('keeps its locks in a new cluster', 'replaced cluster', ['grant.go', 'cluster:      resp.cluster,', '']),
   mutant('names no cluster in its requests', 'release in a replaced cluster', [
