@@ -46,7 +46,13 @@ def lose_lock(role):
 events = client.watch(f"{name}/parent")
 seen = list(itertools.islice(events, 2))
 wait_for_notices()
+inherited = client._process.transport
 if (child := os.fork()) == 0:
+    if library == "gevent":
+        # The parent's greenlets notice the fork when they next wake up.
+        wait_until(
+            lambda: not (inherited.monitor._thread._running.locked() or inherited._probe_thread._running.locked())
+        )
     try:
         next(events)
     except RuntimeError as error:

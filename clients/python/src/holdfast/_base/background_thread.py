@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 from .._errors import ClientClosed
 from .cancellation import Forked
+from .thread_cache import staying_after_fork
 
 
 class BackgroundThread:
@@ -31,7 +32,7 @@ class BackgroundThread:
             thread.start()
 
     def _serve(self, function: Callable[[], object]) -> None:
-        with contextlib.suppress(ClientClosed, Forked):
+        with staying_after_fork(), contextlib.suppress(ClientClosed, Forked):
             while self._is_requested and self._running.acquire(blocking=False):
                 try:
                     self._is_requested = False

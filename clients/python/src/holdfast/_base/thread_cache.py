@@ -4,11 +4,13 @@
 throughput of a client that takes many short locks.
 """
 
+import contextlib
 import inspect
+import os
 import queue
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from .._errors import logger
 
@@ -51,12 +53,13 @@ class ThreadCache:
                 inbox.put(None)
 
     def _serve(self, inbox: Inbox) -> None:
-        function = inbox.get()
-        while function is not None:
-            function()
-            # An idle thread must not keep a claim alive.
-            del function
-            function = self._next_function(inbox)
+        with staying_after_fork():
+            function = inbox.get()
+            while function is not None:
+                function()
+                # An idle thread must not keep a claim alive.
+                del function
+                function = self._next_function(inbox)
 
     def _next_function(self, inbox: Inbox) -> Callable[[], None] | None:
         # A greenlet runs only while its native thread yields to it, so a caller in another one could wait forever.
@@ -74,6 +77,15 @@ class ThreadCache:
 def are_threads_greenlets() -> bool:
     """Whether a library such as gevent has patched `threading`."""
     return not inspect.isbuiltin(threading.get_ident)
+
+
+@contextlib.contextmanager
+def staying_after_fork() -> Iterator[None]:
+    """Keeps a greenlet that has survived a fork from ending. `threading` has forgotten it, and would print an error."""
+    pid = os.getpid()
+    yield
+    if os.getpid() != pid and are_threads_greenlets():
+        threading.Event().wait()
 
 
 def _warn_of_leak_under_gevent() -> None:

@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .._base.clock import now
+from .._base.thread_cache import staying_after_fork
 from .._errors import logger
 from .._settings.credential_reader import CredentialReader
 from .._settings.endpoints import Endpoint
@@ -91,6 +92,7 @@ class _Lookup:
         self.ended = threading.Event()
         self.error: Exception | None = None
 
+    @staying_after_fork()
     def run(self) -> None:
         try:
             self._look_up()
