@@ -14,7 +14,12 @@ t.jobs = 2
 const python = join(root, 'node_modules/.cache/holdfast-python/venv-libraries/bin/python')
 
 const libraries = [
-  { name: 'gevent', setup: 'from gevent import monkey; monkey.patch_all()', hasGreenlets: true },
+  {
+    name: 'gevent',
+    setup: 'from gevent import monkey; monkey.patch_all()',
+    ownModules: ['test_monitor.py'],
+    hasGreenlets: true,
+  },
   {
     name: 'eventlet',
     setup: `
@@ -23,7 +28,7 @@ import contextlib, io
 with contextlib.redirect_stderr(io.StringIO()):
     import eventlet
     eventlet.monkey_patch()`,
-    ownModules: ['libraries/test_eventlet.py'],
+    ownModules: ['test_monitor.py', 'libraries/test_eventlet.py'],
     hasGreenlets: true,
   },
   {
