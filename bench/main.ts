@@ -11,7 +11,8 @@
 //   --from FILE          show saved results instead of measuring
 //   --saved              with publish, use the results of its last run instead of measuring
 //   --build DIR          also measure the built checkout in DIR (publish and its sections, redis, waiting,
-//                        allocations, functions, eviction, everyday, throughput, restart, partitions, schedules); repeatable
+//                        allocations, functions, eviction, everyday, throughput, restart, partitions, schedules,
+//                        idle-holders); repeatable
 //
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -22,6 +23,7 @@ import { buildIn, thisBuild } from './builds.ts'
 import { measureEviction } from './eviction.ts'
 import { measureFailover } from './failover.ts'
 import { measureFunctions } from './functions.ts'
+import { measureIdleHolders } from './idle-holders.ts'
 import { measureListeners } from './listeners.ts'
 import { measureMillion } from './million.ts'
 import { measurePartitions } from './partitions.ts'
@@ -155,6 +157,13 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   sessions: { measure: measureSessions, about: 'idle sessions, each renewed separately; --sessions N' },
   listeners: { measure: measureListeners, about: 'the effect of 1,000 event listeners on throughput' },
+  'idle-holders': {
+    measure: measureIdleHolders,
+    about:
+      'idle Go clients through a revocation and changes of leader, beside --build; --locks N (one for each client)',
+    defaults: { rounds: 1, loadSeconds: 35, locks: 1000 },
+    present: printTable('Holders', 'Phase', 'System'),
+  },
   partitions: {
     measure: measurePartitions,
     about: "the cost of starting and changing a group of partitions; --only Node.js, heartbeat or '2000 partitions'",

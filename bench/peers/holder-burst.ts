@@ -15,6 +15,8 @@ export interface HolderLoad {
   /** The time between the starts of two acquires. */
   readonly intervalMs: number
   readonly ttlMs: number
+  /** Only in Go. Default: all locks share one client. */
+  readonly hasClientPerLock?: boolean
 }
 
 const languages = ['Node.js', 'Python', 'Go'] as const

@@ -15,22 +15,31 @@ import (
 )
 
 type load struct {
-	Prefix     string
-	Locks      int
-	IntervalMs int
-	TTLMs      int
+	Prefix           string
+	Locks            int
+	IntervalMs       int
+	TTLMs            int
+	HasClientPerLock bool
 }
 
 func main() {
 	var l load
 	check(json.Unmarshal([]byte(os.Args[1]), &l))
-	client, err := holdfast.New(holdfast.Config{})
-	check(err)
+	var client *holdfast.Client
 	for position := range l.Locks {
+		if client == nil || l.HasClientPerLock {
+			client = newClient()
+		}
 		go hold(client, l, position)
 	}
-	_, err = io.Copy(io.Discard, os.Stdin)
+	_, err := io.Copy(io.Discard, os.Stdin)
 	check(err)
+}
+
+func newClient() *holdfast.Client {
+	client, err := holdfast.New(holdfast.Config{})
+	check(err)
+	return client
 }
 
 func hold(client *holdfast.Client, l load, position int) {
