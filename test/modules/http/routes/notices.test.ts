@@ -23,7 +23,7 @@ async function openAt(t: Test, app: App, key?: string): Promise<NoticeStream> {
 }
 
 /** Requests a stream on a connection whose client stops reading once the stream is open. */
-async function openStalled(app: App): Promise<Duplex> {
+async function openStalled(app: App, key?: string): Promise<Duplex> {
   const opened = Promise.withResolvers<void>()
   let isReading = true
   const socket = new Duplex({
@@ -36,7 +36,8 @@ async function openStalled(app: App): Promise<Duplex> {
     },
   })
   app.server.emit('connection', socket)
-  socket.push('GET /v1/notices HTTP/1.1\r\nhost: x\r\n\r\n')
+  const authorization = key === undefined ? '' : `authorization: Bearer ${key}\r\n`
+  socket.push(`GET /v1/notices HTTP/1.1\r\nhost: x\r\n${authorization}\r\n`)
   await opened.promise
   return socket
 }
@@ -108,6 +109,13 @@ t.test('a node that stops closes its streams, even one that is not read', async 
   const stalled = await openStalled(member.app)
   await Promise.all([member[Symbol.asyncDispose](), stream.closed, once(stalled, 'close')])
   t.same(stream.notices, [leader, { type: 'dropped', reason: 'stopping' }])
+})
+
+t.test('a stream that is dropped frees its connection even if the last event is not read', async (t) => {
+  const { app, keys, revoke } = await startGuarded(t, team)
+  const stalled = await openStalled(app, keys.ann)
+  revoke('ann')
+  await t.resolves(once(stalled, 'close'))
 })
 
 t.test('a client that stops reading is disconnected, so that its notices do not pile up', async (t) => {
