@@ -14,7 +14,11 @@ const trialSeconds = 20
 
 /** Installs what the trials need, or throws. Call it before any measurement, so that a failure wastes none. */
 export function prepareHostLoss({ isWanted }: Settings): void {
-  if (!isWanted(failure) || whyNoNamespaces() === null) return
+  if (isWanted(failure)) prepareSandbox()
+}
+
+export function prepareSandbox(): void {
+  if (whyNoNamespaces() === null) return
   installPackages(['iproute2', 'nftables'])
   const why = whyNoNamespaces()
   if (why !== null) throw new Error(`this benchmark needs network namespaces, ip and nft: ${why}`)

@@ -39,6 +39,7 @@ import { measureSessionLocks } from './peers/session-locks.ts'
 import { measureSlowLeader } from './peers/slow-leader.ts'
 import { measureThroughput } from './peers/throughput.ts'
 import { publish } from './publish.ts'
+import { measureReactions } from './reactions/reactions.ts'
 import { Collector, print, readReport, writeReport } from './report.ts'
 import type { Report } from './report.ts'
 import { measureRestarts } from './restart.ts'
@@ -107,6 +108,12 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     measure: measureFailover,
     about: 'outages after the leader is killed, frozen or disconnected; --trials N',
     defaults: { trials: 5 },
+  },
+  reactions: {
+    measure: measureReactions,
+    about: "how soon each client reacts to a failed leader, a revocation and a change, beside the peers' libraries",
+    defaults: { rounds: 5 },
+    present: printTable('Case', 'System', 'Client'),
   },
   'slow-leader': {
     measure: measureSlowLeader,

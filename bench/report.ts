@@ -99,6 +99,14 @@ export class Collector {
     }
   }
 
+  /** Adds what another process has collected. */
+  include({ figures, failures }: Report, abandoned: readonly string[]): void {
+    for (const { load, figure, unit, values } of figures)
+      for (const value of values) this.add(load, { [figure]: [value, unit] })
+    this.#failures.push(...failures)
+    for (const load of abandoned) this.#abandoned.add(load)
+  }
+
   report(at: Date): Report {
     const figures = [...this.#values.values()].map((figure) => ({ ...figure, spread: spread(figure.values) }))
     const [cpu] = cpus()

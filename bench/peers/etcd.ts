@@ -59,12 +59,12 @@ interface LeasedConnection {
 
 export class EtcdCluster implements ReplicatedSystem {
   readonly #servers: Servers
-  readonly #addresses: readonly Address[]
+  readonly addresses: readonly Address[]
   #lastLease = 0
 
   private constructor(servers: Servers, addresses: readonly Address[]) {
     this.#servers = servers
-    this.#addresses = addresses
+    this.addresses = addresses
   }
 
   /** Starts three etcd servers with default settings, except for addresses, data directory and log level. */
@@ -94,12 +94,12 @@ export class EtcdCluster implements ReplicatedSystem {
   }
 
   get urls(): readonly string[] {
-    return this.#addresses.map(({ port }) => `http://${host}:${port}`)
+    return this.addresses.map(({ port }) => `http://${host}:${port}`)
   }
 
   async connect(callers: Callers): Promise<ClientGroup> {
     const { clients, mode, at, prefix, isContended = false } = callers
-    const address = nodeAt(at, await this.#leader(), this.#addresses)
+    const address = nodeAt(at, await this.#leader(), this.addresses)
     if (mode === byEtcd3) return connectEtcd3(callers, address)
     // etcd identifies a waiter by its lease, so waiters cannot share a connection's lease.
     const count = isContended ? clients : Math.min(clients, sharedConnections)
@@ -126,7 +126,7 @@ export class EtcdCluster implements ReplicatedSystem {
   }
 
   async leaderIndex(): Promise<number> {
-    return this.#addresses.indexOf(await this.#leader())
+    return this.addresses.indexOf(await this.#leader())
   }
 
   leaderAddress(): Promise<Address> {
@@ -134,14 +134,14 @@ export class EtcdCluster implements ReplicatedSystem {
   }
 
   async elections(): Promise<number> {
-    const each = await Promise.all(this.#addresses.map(metricsOf))
+    const each = await Promise.all(this.addresses.map(metricsOf))
     return Math.max(...each.map((metrics) => metricIn(metrics, 'etcd_server_leader_changes_seen_total')))
   }
 
   async follower(): Promise<Follower> {
-    const address = nodeAt('follower', await this.#leader(), this.#addresses)
+    const address = nodeAt('follower', await this.#leader(), this.addresses)
     return {
-      ...this.#servers.control(this.#addresses.indexOf(address)),
+      ...this.#servers.control(this.addresses.indexOf(address)),
       async isHeld(key) {
         const grpc = new GrpcConnection(address)
         return hasKey(await grpc.call('/etcdserverpb.KV/Range', rangeRequest(key)).finally(() => grpc.close()))
@@ -151,7 +151,7 @@ export class EtcdCluster implements ReplicatedSystem {
 
   /** Counts fsyncs: those of the write-ahead log, plus two per database commit (data pages, then the root). */
   async syncs(): Promise<number> {
-    const each = await Promise.all(this.#addresses.map(metricsOf))
+    const each = await Promise.all(this.addresses.map(metricsOf))
     return each
       .map(
         (metrics) =>
@@ -182,8 +182,8 @@ export class EtcdCluster implements ReplicatedSystem {
 
   #leader(): Promise<Address> {
     return this.#servers.until('etcd', async () => {
-      const metrics = await Promise.all(this.#addresses.map(metricsOf))
-      return this.#addresses[metrics.findIndex((text) => metricIn(text, 'etcd_server_is_leader') === 1)] ?? null
+      const metrics = await Promise.all(this.addresses.map(metricsOf))
+      return this.addresses[metrics.findIndex((text) => metricIn(text, 'etcd_server_is_leader') === 1)] ?? null
     })
   }
 }

@@ -63,6 +63,10 @@ class HoldfastCluster implements ReplicatedSystem {
     return this.#cluster.nodes.flatMap(({ process: { pid } }) => (pid === undefined ? [] : [pid]))
   }
 
+  get addresses(): readonly Address[] {
+    return this.#cluster.nodes.map(({ http }) => http)
+  }
+
   async connect(callers: Callers): Promise<ClientGroup> {
     const { clients, mode, at, prefix } = callers
     const node = nodeAt(at, await this.#cluster.leader(), this.#cluster.nodes)

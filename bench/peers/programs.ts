@@ -13,10 +13,14 @@ import { withoutTypes } from '../without-types.ts'
 
 export type Language = 'Node.js' | 'Python' | 'Go' | 'Java'
 
-/** driver-process.ts describes a driver, and holder-burst.ts a holder. Both exit when their input ends. */
+/**
+ * driver-process.ts describes a driver, holder-burst.ts a holder, and ../reactions/subjects.ts the adapter of another
+ * system's library. All exit when their input ends.
+ */
 export type Program =
   | { readonly kind: 'driver'; readonly language: Language }
   | { readonly kind: 'holder'; readonly language: Exclude<Language, 'Java'> }
+  | { readonly kind: 'adapter'; readonly language: Exclude<Language, 'Node.js'> }
 
 export type ProgramProcess = ChildProcessByStdio<Writable, Readable, null>
 
@@ -27,7 +31,7 @@ export interface ProgramOptions {
 
 const kazoo = 'kazoo==2.11.0'
 const sources = join(thisBuild.directory, 'bench/peers')
-const cache = join(thisBuild.directory, 'node_modules/.cache/holdfast-bench')
+export const cache = join(thisBuild.directory, 'node_modules/.cache/holdfast-bench')
 const kazooDirectory = join(cache, kazoo)
 
 /** Python needs pip, and Java needs a JDK and Maven. */
@@ -43,12 +47,12 @@ export function installProgram(program: Program, build: Build = thisBuild): void
     case 'Go':
       cpSync(join(sources, 'go'), output, { recursive: true })
       run('go', ['mod', 'edit', `-replace=holdfast.invalid/holdfast=${join(build.directory, 'clients/go')}`], output)
-      run('go', ['build', '-trimpath', '-o', 'program', program.kind === 'driver' ? '.' : './holder'], output)
+      run('go', ['build', '-trimpath', '-o', 'program', program.kind === 'driver' ? '.' : `./${program.kind}`], output)
       return
     case 'Java': {
       const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies'
       run('mvn', ['--batch-mode', '--quiet', '--file', join(sources, 'java'), goal, `-DoutputDirectory=${output}`])
-      run(process.execPath, ['scripts/pack/java.mjs', output], build.directory)
+      if (program.kind === 'driver') run(process.execPath, ['scripts/pack/java.mjs', output], build.directory)
     }
   }
 }
@@ -56,12 +60,15 @@ export function installProgram(program: Program, build: Build = thisBuild): void
 export function startProgram(program: Program, args: readonly string[], options: ProgramOptions = {}): ProgramProcess {
   const { build = thisBuild, variables } = options
   const [command, ...words] = commandOf(program, build)
-  const pythonPath = `${join(build.directory, 'clients/python/src')}:${kazooDirectory}`
-  const env = { ...process.env, ...variables, PYTHONPATH: pythonPath }
+  const env = { ...process.env, ...variables, PYTHONPATH: pythonPathOf(build) }
   return spawn(command, [...words, ...args], { env, stdio: ['pipe', 'pipe', 'inherit'] })
 }
 
-function commandOf(program: Program, build: Build): readonly [string, ...string[]] {
+export function pythonPathOf({ directory }: Build): string {
+  return `${join(directory, 'clients/python/src')}:${kazooDirectory}`
+}
+
+export function commandOf(program: Program, build: Build): readonly [string, ...string[]] {
   const { kind, language } = program
   switch (language) {
     case 'Node.js': {
@@ -72,8 +79,10 @@ function commandOf(program: Program, build: Build): readonly [string, ...string[
       return ['python3', join(sources, `python/${kind}.py`)]
     case 'Go':
       return [join(outputOf(program, build), 'program')]
-    case 'Java':
-      return ['java', '-cp', join(outputOf(program, build), '*'), join(sources, 'java/Driver.java')]
+    case 'Java': {
+      const source = join(sources, kind === 'driver' ? 'java/Driver.java' : 'java/Adapter.java')
+      return ['java', '-cp', join(outputOf(program, build), '*'), source]
+    }
   }
 }
 
@@ -81,6 +90,6 @@ function outputOf({ kind, language }: Program, { name }: Build): string {
   return join(cache, name, language, kind)
 }
 
-function run(command: string, args: readonly string[], cwd = thisBuild.directory): void {
+export function run(command: string, args: readonly string[], cwd = thisBuild.directory): void {
   execFileSync(command, args, { cwd, stdio: 'inherit' })
 }

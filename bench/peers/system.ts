@@ -37,6 +37,8 @@ export interface System extends AsyncDisposable {
 
 /** A system that replicates its locks from a leader to followers. */
 export interface ReplicatedSystem extends System {
+  /** The addresses for clients, in the order of `pids`. */
+  readonly addresses: readonly Address[]
   /** Opens sessions at the leader, each on its own connection. They last for `sessionSeconds` without renewal. */
   openSessions(count: number): Promise<readonly Session[]>
   /** Returns the leader's position in `pids`, and in the ports that the `Network` was given. */

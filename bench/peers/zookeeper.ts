@@ -46,11 +46,11 @@ export const zooKeeper: Contender<ReplicatedSystem> = {
 
 class ZooKeeperCluster implements ReplicatedSystem {
   readonly #servers: Servers
-  readonly #addresses: readonly Address[]
+  readonly addresses: readonly Address[]
 
   private constructor(servers: Servers, addresses: readonly Address[]) {
     this.#servers = servers
-    this.#addresses = addresses
+    this.addresses = addresses
   }
 
   static async start(network: Network): Promise<ZooKeeperCluster> {
@@ -87,7 +87,7 @@ class ZooKeeperCluster implements ReplicatedSystem {
   async connect(callers: Callers): Promise<ClientGroup> {
     const { clients, mode, at, prefix, isContended = false } = callers
     await this.#create([`/${prefix}`, `/${sharedLock(prefix)}`])
-    const address = nodeAt(at, await this.#leader(), this.#addresses)
+    const address = nodeAt(at, await this.#leader(), this.addresses)
     if (mode === byNodeZooKeeperClient) return connectNodeZooKeeperClient(callers, address)
     const count = isContended ? clients : Math.min(clients, sharedConnections)
     const connections = await openSessions(address, { count, timeoutMs: sessionTimeoutMs })
@@ -116,7 +116,7 @@ class ZooKeeperCluster implements ReplicatedSystem {
   }
 
   async leaderIndex(): Promise<number> {
-    return this.#addresses.indexOf(await this.#leader())
+    return this.addresses.indexOf(await this.#leader())
   }
 
   leaderAddress(): Promise<Address> {
@@ -131,9 +131,9 @@ class ZooKeeperCluster implements ReplicatedSystem {
   }
 
   async follower(): Promise<Follower> {
-    const address = nodeAt('follower', await this.#leader(), this.#addresses)
+    const address = nodeAt('follower', await this.#leader(), this.addresses)
     return {
-      ...this.#servers.control(this.#addresses.indexOf(address)),
+      ...this.#servers.control(this.addresses.indexOf(address)),
       async isHeld(lock) {
         const connection = await ZooKeeperConnection.open(address, sessionTimeoutMs)
         return connection.existsAfterSync(`/${lock}`).finally(() => connection.disconnect())
@@ -143,7 +143,7 @@ class ZooKeeperCluster implements ReplicatedSystem {
 
   /** Counts the fsyncs of the transaction log. */
   async syncs(): Promise<number> {
-    const each = await Promise.all(this.#addresses.map(monitor))
+    const each = await Promise.all(this.addresses.map(monitor))
     return each
       .map((figures) => Number(/^zk_cnt_fsynctime\t(\S+)$/m.exec(figures)?.[1] ?? NaN))
       .reduce((sum, count) => sum + count, 0)
@@ -164,9 +164,9 @@ class ZooKeeperCluster implements ReplicatedSystem {
 
   #leader(): Promise<Address> {
     return this.#servers.until('ZooKeeper', async () => {
-      const each = await Promise.all(this.#addresses.map(monitor))
+      const each = await Promise.all(this.addresses.map(monitor))
       const states = each.map((figures) => /^zk_server_state\t(leader|follower)$/m.exec(figures)?.[1])
-      return states.includes(undefined) ? null : (this.#addresses[states.indexOf('leader')] ?? null)
+      return states.includes(undefined) ? null : (this.addresses[states.indexOf('leader')] ?? null)
     })
   }
 }

@@ -1,4 +1,4 @@
-<!-- The libraries of Driver.java, apart from the Holdfast client. -->
+<!-- The libraries of Driver.java and Adapter.java, apart from the Holdfast client. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>holdfast</groupId>
