@@ -26,4 +26,12 @@ t.test('responses name only links as the leader and the members', async (t) => {
   const [line] = await once(createInterface({ input: socket }), 'line')
   socket.destroy()
   t.has(JSON.parse(line), { leader: link.url, members })
+
+  const [notices] = await once(get(`${link.url}/v1/notices`), 'response')
+  for await (const text of createInterface({ input: notices })) {
+    if (!text.startsWith('data:')) continue
+    t.has(JSON.parse(text.slice('data:'.length)), { type: 'leader', leader: link.url })
+    break
+  }
+  notices.destroy()
 })

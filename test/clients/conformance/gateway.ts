@@ -111,12 +111,20 @@ export class Gateway {
     forwarded.on('error', () => outgoing.destroy())
     const [response] = (await once(forwarded.end(body), 'response')) as [IncomingMessage]
     const { statusCode = 0, headers } = response
+    if (headers['content-type'] === 'text/event-stream')
+      return this.#relayEvents(response, outgoing.writeHead(statusCode, this.#responseHeaders(response)))
     if (headers['content-type']?.includes('json') !== true)
       return void response.pipe(outgoing.writeHead(statusCode, this.#responseHeaders(response)))
     const received = await text(response)
     if (reply !== undefined) return this.#reply(outgoing, reply)
     call.response = JSON.parse(received)
     respond(outgoing, { status: statusCode, headers: this.#responseHeaders(response), body: this.#toClient(received) })
+  }
+
+  /** A notice has the leader's address too. */
+  async #relayEvents(response: IncomingMessage, outgoing: ServerResponse): Promise<void> {
+    for await (const line of createInterface({ input: response })) outgoing.write(`${this.#disguise(line)}\n`)
+    outgoing.end()
   }
 
   #reply(outgoing: ServerResponse, { status, body, headers: further }: Reply): void {
