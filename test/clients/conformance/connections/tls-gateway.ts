@@ -52,7 +52,7 @@ export class TlsGateway {
   connections = 0
   /** The connections whose handshake has finished. */
   readonly secureSockets = new Set<Socket>()
-  /** The connections that have carried a request other than an upgrade. */
+  /** The connections that have carried a request other than an upgrade or the notice stream. */
   readonly usedSockets = new Set<Socket>()
   openRequests = 0
   requests = 0
@@ -122,11 +122,16 @@ export class TlsGateway {
     if (!incoming.socket.writable) return
     const intercepted = this.intercept(incoming.socket)
     if (intercepted !== null) return void incoming.socket.end(intercepted)
-    this.usedSockets.add(incoming.socket)
-    this.openRequests++
-    response.on('close', () => this.openRequests--)
+    // The notice stream is no call, and stays open when all calls have ended.
+    if (incoming.url?.endsWith('/v1/notices') !== true) this.#countCall(incoming.socket, response)
     if (this.ignores(incoming.url ?? '')) return
     this.#relay(incoming, response).catch(() => response.destroy())
+  }
+
+  #countCall(socket: Socket, response: ServerResponse): void {
+    this.usedSockets.add(socket)
+    this.openRequests++
+    response.on('close', () => this.openRequests--)
   }
 
   async #relay(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
