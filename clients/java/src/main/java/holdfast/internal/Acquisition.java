@@ -108,7 +108,7 @@ final class Acquisition {
   private @Nullable Holding holdIn(SessionKeeper session, String requestId, Cancellation working)
       throws InterruptedException {
     session.ensureActive();
-    TakenLocks.Notice before = session.taken.latest();
+    TakenLocks.LossReport before = session.taken.latest();
     Holding holding;
     try {
       holding = hold(request(requestId), working);

@@ -56,14 +56,14 @@ final class Call {
   private final Failures failures = new Failures();
 
   /** The endpoints that this round has tried, with the pause that each has asked for. */
-  private final Map<Endpoint, Long> round = new HashMap<>();
+  private final Map<Pool, Long> round = new HashMap<>();
 
   /** The endpoints where a new connection has failed last, so that an old one gets its turn. */
-  private final Set<Endpoint> failedWhenNew = new HashSet<>();
+  private final Set<Pool> failedWhenNew = new HashSet<>();
 
   private Registration timeout = Registration.NONE;
   private @Nullable Lane lane;
-  private @Nullable Endpoint firstEndpoint;
+  private @Nullable Pool firstPool;
   private @Nullable Attempt current;
   private long beganAt;
   private long patienceMs;
@@ -185,18 +185,18 @@ final class Call {
     if (done.isDone()) {
       return;
     }
-    Endpoint endpoint = transport.router.pick(round.keySet());
-    firstEndpoint = requireNonNullElse(firstEndpoint, endpoint);
-    makeRoomAt(endpoint);
-    current = new Attempt(transport, request, endpoint, patienceMs, this::handle);
+    Pool pool = transport.router.pick(round.keySet());
+    firstPool = requireNonNullElse(firstPool, pool);
+    makeRoomAt(pool);
+    current = new Attempt(transport, request, pool, patienceMs, this::handle);
     open.add(current);
-    current.start(isProbing, failedWhenNew.contains(endpoint), hasRotatedKey);
+    current.start(isProbing, failedWhenNew.contains(pool), hasRotatedKey);
   }
 
   /** Limits the open attempts, of which only one may wait for a connection to each endpoint. */
-  private void makeRoomAt(Endpoint endpoint) {
+  private void makeRoomAt(Pool pool) {
     for (Attempt attempt : List.copyOf(open)) {
-      if (attempt.endpoint == endpoint && attempt.isWaiting()) {
+      if (attempt.pool == pool && attempt.isWaiting()) {
         attempt.abandon(0);
         open.remove(attempt);
       }
@@ -220,7 +220,7 @@ final class Call {
     }
 
     transport.noteAvailability();
-    transport.router.prefer(attempt.endpoint, requireNonNull(firstEndpoint));
+    transport.router.prefer(attempt.pool, requireNonNull(firstPool));
     switch (result) {
       case Failure rejection -> error = rejection.error();
       case Response received -> accept(received);
@@ -254,7 +254,7 @@ final class Call {
     isInDoubt |= attempt.hasEnded() && failure.mayHaveTakenEffect();
     hasRotatedKey |= attempt.hasFoundNewerKey();
     if (failure.kind() != Kind.STALE) {
-      failures.record(attempt.endpoint, failure);
+      failures.record(attempt.pool, failure);
       transport.lastFailure = failure.error().getMessage();
       failures.finalError(transport.router.size()).ifPresent(this::fail);
       if (transport.clock.now() - beganAt > OUTAGE_MS + attempt.pollMs()) {
@@ -269,12 +269,12 @@ final class Call {
   /** Returns the delay before the next attempt. */
   private long advanceRound(Attempt attempt, Failure failure) {
     if (attempt.hasPooledConnection()) {
-      failedWhenNew.remove(attempt.endpoint);
+      failedWhenNew.remove(attempt.pool);
     } else {
-      failedWhenNew.add(attempt.endpoint);
+      failedWhenNew.add(attempt.pool);
     }
     isProbing = failure.retryAfterMs() == 0;
-    round.put(attempt.endpoint, failure.retryAfterMs());
+    round.put(attempt.pool, failure.retryAfterMs());
     if (round.size() < transport.router.size()) {
       return 0;
     }

@@ -46,15 +46,15 @@ final class Connection implements AutoCloseable {
           .setMaxHeaderCount(200)
           .build();
 
-  private final Address address;
+  private final Endpoint endpoint;
   private final Resolver resolver;
   private final Tls tls;
   private final DefaultBHttpClientConnection http = new DefaultBHttpClientConnection(LIMITS);
   private final Cancellation closed = new Cancellation();
   private volatile @Nullable InetAddress ip;
 
-  Connection(Address address, Resolver resolver, Tls tls) {
-    this.address = address;
+  Connection(Endpoint endpoint, Resolver resolver, Tls tls) {
+    this.endpoint = endpoint;
     this.resolver = resolver;
     this.tls = tls;
   }
@@ -73,7 +73,7 @@ final class Connection implements AutoCloseable {
       Socket socket = dial();
       socket.setTcpNoDelay(true);
       socket.setSoTimeout(CONNECT_TIMEOUT_MS);
-      http.bind(address.isSecure() ? tls.handshake(socket, address) : socket);
+      http.bind(endpoint.isSecure() ? tls.handshake(socket, endpoint) : socket);
       socket.setSoTimeout(0);
     }
   }
@@ -123,7 +123,7 @@ final class Connection implements AutoCloseable {
       closed.onCancel(_ -> Closer.closeQuietly(socket));
       try {
         ip = candidate;
-        socket.connect(new InetSocketAddress(candidate, address.port()), CONNECT_TIMEOUT_MS);
+        socket.connect(new InetSocketAddress(candidate, endpoint.port()), CONNECT_TIMEOUT_MS);
         return socket;
       } catch (IOException e) {
         failure = e;
@@ -135,8 +135,8 @@ final class Connection implements AutoCloseable {
   private ClassicHttpResponse send(
       String method, String path, Map<String, String> headers, @Nullable Json body)
       throws IOException {
-    var request = new BasicClassicHttpRequest(method, null, null, address.prefix() + path);
-    request.addHeader("Host", address.authority());
+    var request = new BasicClassicHttpRequest(method, null, null, endpoint.prefix() + path);
+    request.addHeader("Host", endpoint.authority());
     headers.forEach(request::addHeader);
     if (body != null) {
       byte[] content = body.toString().getBytes(UTF_8);

@@ -37,10 +37,10 @@ final class Dialer {
     void failToConnect(Throwable cause);
   }
 
-  private final Endpoint endpoint;
+  private final Pool pool;
   private final Clock clock;
   private final EventLoop loop;
-  private final Executor pool;
+  private final Executor executor;
   private final Set<Waiter> waiters = new LinkedHashSet<>();
   private final Set<Handshake> counted = new HashSet<>();
 
@@ -52,11 +52,11 @@ final class Dialer {
   private long servedAt;
   private long dialedAt;
 
-  Dialer(Endpoint endpoint, Clock clock, EventLoop loop, Executor pool) {
-    this.endpoint = endpoint;
+  Dialer(Pool pool, Clock clock, EventLoop loop, Executor executor) {
+    this.pool = pool;
     this.clock = clock;
     this.loop = loop;
-    this.pool = pool;
+    this.executor = executor;
   }
 
   /**
@@ -109,7 +109,7 @@ final class Dialer {
 
   /** The DNS lookup, TCP handshake and TLS handshake of one connection. */
   private final class Handshake {
-    private final Connection connection = endpoint.newPooledConnection();
+    private final Connection connection = pool.newPooledConnection();
     private final long beganAt = clock.now();
     private final Waiter initiator;
     private Registration timer = Registration.NONE;
@@ -123,7 +123,7 @@ final class Dialer {
       counted.add(this);
       dialedAt = beganAt;
       try {
-        pool.execute(this::connect);
+        executor.execute(this::connect);
       } catch (OutOfMemoryError noThread) {
         loop.execute(() -> failed(noThread));
       }
@@ -142,7 +142,7 @@ final class Dialer {
     private void overdue() {
       stopCounting(/* wasPrompt= */ false);
       timer = loop.schedule(Connection.CONNECT_TIMEOUT_MS, connection::close);
-      endpoint.distrust(connection);
+      pool.distrust(connection);
       dial();
     }
 
@@ -151,7 +151,7 @@ final class Dialer {
       long tookMs = clock.now() - beganAt;
       fastestMs = Math.min(fastestMs, tookMs);
       stopCounting(tookMs <= 2 * fastestMs + JITTER_MS);
-      endpoint.putNew(connection);
+      pool.putNew(connection);
     }
 
     /** Fails all waiters, which would otherwise learn only a few at a time that a node is down. */
@@ -160,8 +160,8 @@ final class Dialer {
       stopCounting(/* wasPrompt= */ false);
       List<Waiter> failing = List.copyOf(waiters);
       waiters.clear();
-      endpoint.distrust(connection);
-      endpoint.putFailed(connection);
+      pool.distrust(connection);
+      pool.putFailed(connection);
       failing.forEach(waiter -> waiter.failToConnect(cause));
     }
 

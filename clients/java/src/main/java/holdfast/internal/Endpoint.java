@@ -1,200 +1,111 @@
 package holdfast.internal;
 
-import static java.util.Objects.requireNonNull;
+import static java.util.Objects.requireNonNullElse;
 
-import holdfast.internal.Dialer.Waiter;
-import java.util.ArrayList;
-import java.util.EnumMap;
-import java.util.HashSet;
+import java.net.InetAddress;
 import java.util.List;
-import java.util.Map;
-import java.util.Set;
-import java.util.function.BooleanSupplier;
+import java.util.Locale;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /**
- * Pools the connections to one address. Only the event loop uses the pool.
- *
- * <p>The address may be a load balancer, so a new connection can succeed where an old one failed.
- * The reverse happens when DNS fails or a gateway is full. A failure therefore closes no other
- * connection. It only makes the idle ones suspect, and a call returns to those if a new connection
- * fails as well, or if a late response shows that the node was only slow.
+ * The URL of a node or a gateway. An IPv6 host has its brackets, and the path prefix may be empty.
  */
-final class Endpoint {
-  /** Connections count toward the identity's quota. */
-  private static final long IDLE_TIMEOUT_MS = 90_000;
+record Endpoint(boolean isSecure, String host, int port, String prefix) {
+  private static final Pattern URL =
+      Pattern.compile(
+          "(?:(?<scheme>https?)://)?(?<host>[\\w.-]+|\\[[\\da-f:.]+])(?::(?<port>\\d{1,5}))?"
+              + "(?<prefix>(?:/(?!\\.\\.?(?:/|$))[\\w.~%:+-]+)*)/?",
+          Pattern.CASE_INSENSITIVE);
 
-  /** A node closes a connection without a request in its first minute, which costs an attempt. */
-  private static final long UNUSED_TIMEOUT_MS = 20_000;
-
-  private static final int IDLE_MAX = 256;
-
-  private record Idle(Connection connection, Registration timer) {}
-
-  final Address address;
-
-  private final Tls tls;
-  private final Resolver resolver;
-  private final EventLoop loop;
-  private final BooleanSupplier hasReservation;
-
-  /** In the order in which their waiters get a connection. */
-  private final Map<Priority, Dialer> dialers = new EnumMap<>(Priority.class);
-
-  /** The best connection is the last. */
-  private final List<Idle> idle = new ArrayList<>();
-
-  private final Set<Connection> busy = new HashSet<>();
-
-  /** The connections that have worked or were opened since one like them last failed. */
-  private final Set<Connection> trusted = new HashSet<>();
-
-  Endpoint(Address address, Tls tls, Clock clock, Threads threads, BooleanSupplier hasReservation) {
-    this.address = address;
-    this.tls = tls;
-    this.hasReservation = hasReservation;
-    loop = threads.loop();
-    resolver = new Resolver(address.host());
-    for (Priority priority : List.of(Priority.RENEWAL, Priority.RELEASE, Priority.ORDINARY)) {
-      dialers.put(priority, new Dialer(this, clock, loop, threads.poolFor(priority)));
-    }
-  }
+  private static final Pattern LOCALHOST = Pattern.compile("(.+\\.)?localhost");
 
   /**
-   * Returns a connection outside the pool, which is not connected yet. Any thread may call this.
+   * Parses URLs that are separated by commas, semicolons or white space.
+   *
+   * @param secret names what the client would expose over plain HTTP, or is empty
    */
-  Connection newConnection() {
-    return new Connection(address, resolver, tls);
+  static List<Endpoint> parseAll(String list, boolean hasCa, String secret) {
+    if (list.contains("@")) {
+      throw new IllegalArgumentException(
+          "an endpoint cannot have a user name or password: set key or HOLDFAST_KEY");
+    }
+    // If any entry uses TLS, those without a scheme must not send the key in clear text.
+    String scheme = hasCa || list.toLowerCase(Locale.ROOT).contains("https://") ? "https" : "http";
+    List<Endpoint> endpoints =
+        Stream.of(list.split("[,;\\s]+"))
+            .filter(url -> !url.isEmpty())
+            .map(url -> parseConfigured(url, scheme, secret))
+            .distinct()
+            .toList();
+    if (endpoints.isEmpty()) {
+      throw new IllegalArgumentException("no endpoints: set endpoints or HOLDFAST_ENDPOINTS");
+    }
+    return endpoints;
   }
 
-  Connection newPooledConnection() {
-    Connection connection = newConnection();
-    busy.add(connection);
-    return connection;
+  /** Returns nothing if the URL is invalid, or has neither a scheme nor a port. */
+  static Optional<Endpoint> parse(String url, String defaultScheme) {
+    Matcher parts = URL.matcher(url);
+    if (!parts.matches() || (parts.group("scheme") == null && parts.group("port") == null)) {
+      return Optional.empty();
+    }
+    boolean isSecure =
+        requireNonNullElse(parts.group("scheme"), defaultScheme).equalsIgnoreCase("https");
+    int port =
+        parts.group("port") == null ? defaultPort(isSecure) : Integer.parseInt(parts.group("port"));
+    if (port < 1 || port > 65_535) {
+      return Optional.empty();
+    }
+    return Optional.of(
+        new Endpoint(
+            isSecure, parts.group("host").toLowerCase(Locale.ROOT), port, parts.group("prefix")));
   }
 
-  Dialer dialerFor(Priority priority) {
-    return requireNonNull(dialers.get(priority.isUrgent() ? priority : Priority.ORDINARY));
+  /** Omits the default port, with which some proxies do not match the host. */
+  String authority() {
+    return port == defaultPort(isSecure) ? host : host + ":" + port;
   }
 
-  /** Gives the waiter an idle connection, or else the first that is opened or freed. */
-  void request(Priority priority, Waiter waiter) {
-    if (!serveFromIdle(priority, waiter)) {
-      dialerFor(priority).join(waiter);
+  @Override
+  public String toString() {
+    return (isSecure ? "https://" : "http://") + authority() + prefix;
+  }
+
+  private static Endpoint parseConfigured(String url, String defaultScheme, String secret) {
+    Optional<Endpoint> endpoint = parse(url, defaultScheme);
+    if (endpoint.isEmpty()) {
+      String withoutSecrets = url.replaceFirst("(?<=[?#]|hf_).*", "...");
+      throw new IllegalArgumentException(
+          "invalid endpoint \"%.60s\": write a URL like http://10.0.0.1:7100"
+              .formatted(withoutSecrets));
+    }
+    if (endpoint.get().prefix.endsWith("/v1")) {
+      throw new IllegalArgumentException(
+          "invalid endpoint " + url + ": remove /v1, which the client adds itself");
+    }
+    boolean isClearTextByOmission = !endpoint.get().isSecure() && !url.contains("://");
+    if (isClearTextByOmission && !secret.isEmpty() && !endpoint.get().isLoopback()) {
+      throw new IllegalArgumentException(
+          ("the endpoint \"%1$s\" has no scheme, and %2$s would be sent in clear text: "
+                  + "write https://%1$s, or http://%1$s on a trusted network")
+              .formatted(url, secret));
+    }
+    return endpoint.get();
+  }
+
+  /** Resolves no name, because its address can change. */
+  private boolean isLoopback() {
+    try {
+      return InetAddress.ofLiteral(host).isLoopbackAddress();
+    } catch (IllegalArgumentException _) {
+      return LOCALHOST.matcher(host).matches();
     }
   }
 
-  /**
-   * Passes a new connection to the most urgent waiter. It has not proved itself, so it does not
-   * replace the reserved one.
-   */
-  void putNew(Connection connection) {
-    for (Dialer dialer : dialers.values()) {
-      Waiter waiter = dialer.first();
-      if (waiter != null) {
-        dialer.serve(waiter, connection, /* isNew= */ true);
-        serveWaiters();
-        return;
-      }
-    }
-    putUnused(connection);
-  }
-
-  void putUnused(Connection connection) {
-    trusted.add(connection);
-    put(connection, 0, UNUSED_TIMEOUT_MS);
-  }
-
-  void putWorking(Connection connection) {
-    trusted.add(connection);
-    put(connection, idle.size(), IDLE_TIMEOUT_MS);
-  }
-
-  void putFailed(Connection connection) {
-    put(connection, 0, UNUSED_TIMEOUT_MS);
-  }
-
-  /**
-   * Makes the next attempt open a new connection, to the next IP address. Returns the connections
-   * that have become suspect.
-   */
-  Set<Connection> distrust(Connection failed) {
-    resolver.avoid(failed.ip());
-    // A new connection says nothing about the old ones, and those that fail together count once.
-    if (!trusted.contains(failed)) {
-      return Set.of();
-    }
-    Set<Connection> suspects = Set.copyOf(trusted);
-    trusted.clear();
-    return suspects;
-  }
-
-  void trustAgain(Set<Connection> suspects) {
-    for (Connection connection : suspects) {
-      if (connection.isConnected()) {
-        trusted.add(connection);
-      }
-    }
-  }
-
-  void close() {
-    busy.forEach(Connection::close);
-    while (!idle.isEmpty()) {
-      discard(removeIdle(0));
-    }
-  }
-
-  private void put(Connection connection, int index, long timeoutMs) {
-    busy.remove(connection);
-    if (connection.isConnected()) {
-      idle.add(index, new Idle(connection, loop.schedule(timeoutMs, () -> expire(connection))));
-    } else {
-      discard(connection);
-    }
-    serveWaiters();
-    if (idle.size() > IDLE_MAX) {
-      discard(removeIdle(0));
-    }
-  }
-
-  private void serveWaiters() {
-    dialers.forEach((priority, dialer) -> {
-      Waiter waiter = dialer.first();
-      while (waiter != null && serveFromIdle(priority, waiter)) {
-        waiter = dialer.first();
-      }
-      dialer.dial();
-    });
-  }
-
-  /**
-   * Passes on the best idle connection that the waiter may use, and returns whether there was one.
-   */
-  private boolean serveFromIdle(Priority priority, Waiter waiter) {
-    int reserved = !priority.isUrgent() && hasReservation.getAsBoolean() ? 1 : 0;
-    for (int index = idle.size() - 1 - reserved; index >= 0; index--) {
-      if (waiter.acceptsSuspect() || trusted.contains(idle.get(index).connection())) {
-        Connection connection = removeIdle(index);
-        busy.add(connection);
-        dialerFor(priority).serve(waiter, connection, /* isNew= */ false);
-        return true;
-      }
-    }
-    return false;
-  }
-
-  private Connection removeIdle(int index) {
-    Idle entry = idle.remove(index);
-    entry.timer().close();
-    return entry.connection();
-  }
-
-  private void expire(Connection connection) {
-    idle.removeIf(entry -> entry.connection() == connection);
-    discard(connection);
-  }
-
-  private void discard(Connection connection) {
-    trusted.remove(connection);
-    connection.close();
+  private static int defaultPort(boolean isSecure) {
+    return isSecure ? 443 : 80;
   }
 }

@@ -57,7 +57,7 @@ final class LeaderObserver {
   void run() throws InterruptedException {
     while (!supervisor.stopping.isCanceled()) {
       try {
-        follow(refresh().endpoint());
+        follow(refresh().pool());
       } catch (HoldfastException e) {
         supervisor.backOff(e, failures++);
       } catch (IOException e) {
@@ -70,8 +70,8 @@ final class LeaderObserver {
     }
   }
 
-  private void follow(Endpoint endpoint) throws IOException, InterruptedException {
-    try (Connection connection = endpoint.newConnection();
+  private void follow(Pool pool) throws IOException, InterruptedException {
+    try (Connection connection = pool.newConnection();
         var listening = supervisor.stopping.onCancel(_ -> connection.close())) {
       Map<String, String> headers = engine.transport.headers("", SILENCE_MAX_MS);
       BufferedReader events =

@@ -30,40 +30,36 @@ final class Router {
 
   record Policy(boolean followsMembers, boolean followsLeader, boolean hasSecrets) {}
 
-  private final List<Address> configured;
+  private final List<Endpoint> configured;
   private final boolean followsMembers;
   private final boolean followsLeader;
   private final boolean needsTls;
   private final Clock clock;
-  private final Function<Address, Endpoint> newEndpoint;
+  private final Function<Endpoint, Pool> newPool;
 
   /** Each call starts at the first. */
-  private final List<Endpoint> endpoints = new ArrayList<>();
+  private final List<Pool> pools = new ArrayList<>();
 
-  private final Map<Address, String> clusterOfConfigured = new HashMap<>();
+  private final Map<Endpoint, String> clusterOfConfigured = new HashMap<>();
   private volatile String cluster = "";
-  private List<Address> members = List.of();
+  private List<Endpoint> members = List.of();
   private String membersHeader = "";
   private String leaderHeader = "";
   private long followAt;
   private long refreshAt;
 
-  Router(
-      List<Address> configured,
-      Policy policy,
-      Clock clock,
-      Function<Address, Endpoint> newEndpoint) {
+  Router(List<Endpoint> configured, Policy policy, Clock clock, Function<Endpoint, Pool> newPool) {
     this.configured = configured;
     this.clock = clock;
-    this.newEndpoint = newEndpoint;
+    this.newPool = newPool;
     followsMembers =
         policy.followsMembers()
-            && configured.stream().allMatch(address -> address.prefix().isEmpty());
+            && configured.stream().allMatch(endpoint -> endpoint.prefix().isEmpty());
     followsLeader = policy.followsLeader();
-    needsTls = policy.hasSecrets() || configured.stream().allMatch(Address::isSecure);
-    configured.stream().map(newEndpoint).forEach(endpoints::add);
+    needsTls = policy.hasSecrets() || configured.stream().allMatch(Endpoint::isSecure);
+    configured.stream().map(newPool).forEach(pools::add);
     // Clients start at different nodes, which spreads the load.
-    Collections.shuffle(endpoints);
+    Collections.shuffle(pools);
   }
 
   /** Returns the ID of the cluster in use, which is empty while it is unknown. */
@@ -76,29 +72,29 @@ final class Router {
   }
 
   int size() {
-    return endpoints.size();
+    return pools.size();
   }
 
-  Endpoint pick(Set<Endpoint> tried) {
-    return endpoints.stream()
-        .filter(endpoint -> !tried.contains(endpoint))
+  Pool pick(Set<Pool> tried) {
+    return pools.stream()
+        .filter(pool -> !tried.contains(pool))
         .findFirst()
-        .orElse(endpoints.getFirst());
+        .orElse(pools.getFirst());
   }
 
   /**
    * Records which endpoint has completed a call. A failure alone changes nothing, because the
    * others may be worse.
    */
-  void prefer(Endpoint completing, Endpoint first) {
-    if (completing != first && endpoints.getFirst() == first) {
-      move(first.address, size() - 1);
-      move(completing.address, 0);
+  void prefer(Pool completing, Pool first) {
+    if (completing != first && pools.getFirst() == first) {
+      move(first.endpoint, size() - 1);
+      move(completing.endpoint, 0);
     }
   }
 
   /** Reads the headers of a response, and returns whether it comes from the cluster in use. */
-  boolean learn(Address source, HttpReply reply) {
+  boolean learn(Endpoint source, HttpReply reply) {
     String named = reply.header("Holdfast-Cluster");
     if (configured.contains(source)) {
       if (named.isEmpty()) {
@@ -128,14 +124,14 @@ final class Router {
   }
 
   void close() {
-    endpoints.forEach(Endpoint::close);
+    pools.forEach(Pool::close);
   }
 
   /**
    * Switches to another cluster once most configured endpoints belong to it, as they do after a
    * restore.
    */
-  private void vote(Address source, String named) {
+  private void vote(Endpoint source, String named) {
     clusterOfConfigured.put(source, named);
     int votes = Collections.frequency(clusterOfConfigured.values(), named);
     if (!named.equals(cluster) && (cluster.isEmpty() || votes * 2 > configured.size())) {
@@ -144,15 +140,15 @@ final class Router {
     }
   }
 
-  private void learnMembers(Address source, String header) {
+  private void learnMembers(Endpoint source, String header) {
     if (!followsMembers || header.isEmpty() || header.equals(membersHeader)) {
       return;
     }
-    List<Address> listed =
+    List<Endpoint> listed =
         Stream.of(header.split(","))
-            .flatMap(url -> Address.parse(url.strip(), "http").stream())
-            .filter(address -> address.prefix().isEmpty())
-            .filter(address -> address.isSecure() || !needsTls || configured.contains(address))
+            .flatMap(url -> Endpoint.parse(url.strip(), "http").stream())
+            .filter(endpoint -> endpoint.prefix().isEmpty())
+            .filter(endpoint -> endpoint.isSecure() || !needsTls || configured.contains(endpoint))
             .limit(MEMBERS_MAX)
             .toList();
     if (!members.isEmpty() || listed.contains(source)) {
@@ -166,24 +162,24 @@ final class Router {
         && (!header.equals(leaderHeader) || clock.now() > followAt)) {
       leaderHeader = header;
       followAt = clock.now() + FOLLOW_INTERVAL_MS;
-      Address.parse(header, "http").ifPresent(leader -> move(leader, 0));
+      Endpoint.parse(header, "http").ifPresent(leader -> move(leader, 0));
     }
   }
 
   /** Adds the new members. It drops former ones, or tries them last if they are configured. */
-  private void setMembers(String header, List<Address> listed) {
-    for (Address member : listed) {
+  private void setMembers(String header, List<Endpoint> listed) {
+    for (Endpoint member : listed) {
       if (indexOf(member) < 0) {
-        endpoints.add(newEndpoint.apply(member));
+        pools.add(newPool.apply(member));
       }
     }
-    for (Endpoint endpoint : List.copyOf(endpoints)) {
-      if (members.contains(endpoint.address) && !listed.contains(endpoint.address)) {
-        endpoints.remove(endpoint);
-        if (configured.contains(endpoint.address)) {
-          endpoints.add(endpoint);
+    for (Pool pool : List.copyOf(pools)) {
+      if (members.contains(pool.endpoint) && !listed.contains(pool.endpoint)) {
+        pools.remove(pool);
+        if (configured.contains(pool.endpoint)) {
+          pools.add(pool);
         } else {
-          endpoint.close();
+          pool.close();
         }
       }
     }
@@ -191,14 +187,14 @@ final class Router {
     members = listed;
   }
 
-  private void move(Address address, int position) {
-    int index = indexOf(address);
+  private void move(Endpoint endpoint, int position) {
+    int index = indexOf(endpoint);
     if (index >= 0) {
-      endpoints.add(position, endpoints.remove(index));
+      pools.add(position, pools.remove(index));
     }
   }
 
-  private int indexOf(Address address) {
-    return endpoints.stream().map(endpoint -> endpoint.address).toList().indexOf(address);
+  private int indexOf(Endpoint endpoint) {
+    return pools.stream().map(pool -> pool.endpoint).toList().indexOf(endpoint);
   }
 }

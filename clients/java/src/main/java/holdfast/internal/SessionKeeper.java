@@ -220,7 +220,7 @@ final class SessionKeeper implements Renewer.Subject {
     if (Execution.isInWorkOf(this) || QueueListenerCall.isInListenerOf(this)) {
       return false;
     }
-    try (var notice = engine.work.warnIfSlowIn(signal.stop)) {
+    try (var warning = engine.work.warnIfSlowIn(signal.stop)) {
       while (!lease.end.isCanceled() && !closed.isDone()) {
         Waits.uninterruptibly(() -> lease.end.await(closed, engine.timeoutMs));
         abandonLostWork();

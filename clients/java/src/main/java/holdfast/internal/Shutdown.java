@@ -77,7 +77,7 @@ final class Shutdown {
     if (hasCloser.getAndSet(true)) {
       return;
     }
-    try (var notice = engine.work.warnIfSlow(_ -> true)) {
+    try (var warning = engine.work.warnIfSlow(_ -> true)) {
       engine.draining.cancel(StopReason.CLOSED);
       Waits.awaitUninterruptibly(engine.drains.shutDown(), Waits.FOREVER_MS);
       engine.closing.cancel(StopReason.CLOSED);

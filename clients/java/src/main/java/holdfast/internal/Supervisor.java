@@ -345,7 +345,7 @@ final class Supervisor implements Worker {
     if (ownThreads.contains(Thread.currentThread())) {
       return;
     }
-    try (var notice = engine.work.warnIfSlow(ownThreads::contains)) {
+    try (var warning = engine.work.warnIfSlow(ownThreads::contains)) {
       if (kind == Kind.SCHEDULER) {
         Waits.awaitUninterruptibly(drained, Waits.FOREVER_MS);
       }

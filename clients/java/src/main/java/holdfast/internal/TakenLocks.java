@@ -14,11 +14,11 @@ import org.jspecify.annotations.Nullable;
  */
 final class TakenLocks {
   /**
-   * Comes from a renewal that reports new losses. A grant can arrive after the notice of its loss,
-   * so each request keeps the notice that preceded it, which leads to all later ones. Notices that
+   * Comes from a renewal that reports new losses. A grant can arrive after the report of its loss,
+   * so each request keeps the report that preceded it, which leads to all later ones. Reports that
    * no request needs are garbage.
    */
-  static final class Notice {
+  static final class LossReport {
     /** How many locks the session has lost in total. */
     private final long count;
 
@@ -27,9 +27,9 @@ final class TakenLocks {
     /** Whether the list has all new losses. */
     private final boolean isComplete;
 
-    private volatile @Nullable Notice next;
+    private volatile @Nullable LossReport next;
 
-    private Notice(long count, Map<Long, Json> listedByToken, boolean isComplete) {
+    private LossReport(long count, Map<Long, Json> listedByToken, boolean isComplete) {
       this.count = count;
       this.listedByToken = listedByToken;
       this.isComplete = isComplete;
@@ -38,7 +38,7 @@ final class TakenLocks {
 
   private final SessionKeeper session;
   private final Map<Long, LockKeeper> locks;
-  private volatile Notice latest = new Notice(0, Map.of(), /* isComplete= */ true);
+  private volatile LossReport latest = new LossReport(0, Map.of(), /* isComplete= */ true);
 
   /** Whether a lock may be gone although no renewal has listed it. */
   private volatile boolean isInDoubt;
@@ -51,19 +51,19 @@ final class TakenLocks {
     this.locks = locks;
   }
 
-  Notice latest() {
+  LossReport latest() {
     return latest;
   }
 
   /**
-   * Loses a new lock if a renewal has listed it since the notice. Call it after adding the lock.
+   * Loses a new lock if a renewal has listed it since the report. Call it after adding the lock.
    */
-  void catchUp(LockKeeper keeper, Notice before) {
-    for (Notice notice = before.next; notice != null; notice = notice.next) {
-      Json listed = notice.listedByToken.get(keeper.lock.token());
+  void catchUp(LockKeeper keeper, LossReport before) {
+    for (LossReport report = before.next; report != null; report = report.next) {
+      Json listed = report.listedByToken.get(keeper.lock.token());
       if (listed != null) {
         lose(keeper, listed);
-      } else if (!notice.isComplete) {
+      } else if (!report.isComplete) {
         isInDoubt = true;
       }
     }
@@ -86,7 +86,7 @@ final class TakenLocks {
   }
 
   private void record(Json renewal) {
-    Notice previous = latest;
+    LossReport previous = latest;
     Map<Long, Json> listed = new HashMap<>();
     renewal.objects("taken").forEach(entry -> listed.put(entry.number("token"), entry));
     long newlyListed =
@@ -94,19 +94,19 @@ final class TakenLocks {
             .filter(token -> !previous.listedByToken.containsKey(token))
             .count();
     long count = renewal.number("lost");
-    var notice = new Notice(count, listed, newlyListed >= count - previous.count);
-    previous.next = notice;
+    var report = new LossReport(count, listed, newlyListed >= count - previous.count);
+    previous.next = report;
     listed.forEach((token, entry) -> {
       LockKeeper keeper = locks.get(token);
       if (keeper != null) {
         lose(keeper, entry);
       }
     });
-    if (!notice.isComplete) {
+    if (!report.isComplete) {
       isInDoubt = true;
     }
     // This comes last, so that the next renewal repeats the steps that a full heap has failed.
-    latest = notice;
+    latest = report;
   }
 
   private static void lose(LockKeeper keeper, Json listed) {

@@ -24,9 +24,9 @@ final class Threads {
 
   private final Queue<Thread> all = new ConcurrentLinkedQueue<>();
   private final @Nullable ClassLoader classLoader = Thread.currentThread().getContextClassLoader();
-  private final ThreadPoolExecutor renewals = newPool("renewal", RESERVED_THREADS);
-  private final ThreadPoolExecutor requests = newPool("request", 0);
-  private final ExecutorService callbacks = newPool("callback", 0);
+  private final ThreadPoolExecutor renewals = newExecutor("renewal", RESERVED_THREADS);
+  private final ThreadPoolExecutor requests = newExecutor("request", 0);
+  private final ExecutorService callbacks = newExecutor("callback", 0);
   private final EventLoop loop;
 
   /** Tests replace this to simulate a limit on threads. */
@@ -46,7 +46,7 @@ final class Threads {
    * Returns the pool for network I/O. Renewals have their own, in case the process runs out of
    * threads.
    */
-  Executor poolFor(Priority priority) {
+  Executor executorFor(Priority priority) {
     return priority == Priority.RENEWAL ? renewals : requests;
   }
 
@@ -122,7 +122,7 @@ final class Threads {
     }
   }
 
-  private ThreadPoolExecutor newPool(String name, int reserved) {
+  private ThreadPoolExecutor newExecutor(String name, int reserved) {
     return new ThreadPoolExecutor(
         reserved,
         Integer.MAX_VALUE,

@@ -78,19 +78,19 @@ final class Tls {
     }
   }
 
-  Socket handshake(Socket plain, Address address) throws IOException {
+  Socket handshake(Socket plain, Endpoint endpoint) throws IOException {
     try {
       var socket =
           (SSLSocket)
               contexts
                   .get()
                   .getSocketFactory()
-                  .createSocket(plain, address.host(), address.port(), true);
+                  .createSocket(plain, endpoint.host(), endpoint.port(), true);
       SSLParameters parameters = socket.getSSLParameters();
       parameters.setEndpointIdentificationAlgorithm("HTTPS");
       // The JDK omits a name without a dot, by which a gateway may choose its certificate.
-      if (address.host().matches("[a-z][a-z0-9-]*")) {
-        parameters.setServerNames(List.of(new SNIHostName(address.host())));
+      if (endpoint.host().matches("[a-z][a-z0-9-]*")) {
+        parameters.setServerNames(List.of(new SNIHostName(endpoint.host())));
       }
       socket.setSSLParameters(parameters);
       socket.startHandshake();

@@ -43,19 +43,19 @@ final class Transport {
     extraHeaders = settings.extraHeaders(hasKey, log);
     boolean hasHeaders = !extraHeaders.current(0).isEmpty();
     String secret = hasKey ? "the access key" : hasHeaders ? "the extra headers" : "";
-    List<Address> addresses = settings.addresses(secret);
-    Tls tls = settings.tls(addresses, log);
-    if (addresses.stream().anyMatch(Address::isSecure)) {
+    List<Endpoint> endpoints = settings.parseEndpoints(secret);
+    Tls tls = settings.tls(endpoints, log);
+    if (endpoints.stream().anyMatch(Endpoint::isSecure)) {
       tls.initialize();
     }
     boolean hasSecrets = hasKey || hasHeaders;
     var policy = new Router.Policy(settings.followsMembers, settings.followsLeader, hasSecrets);
     router =
         new Router(
-            addresses,
+            endpoints,
             policy,
             clock,
-            address -> new Endpoint(address, tls, clock, threads, this::hasReservation));
+            endpoint -> new Pool(endpoint, tls, clock, threads, this::hasReservation));
     releaseThrottle = new Throttle(clock, threads.loop());
     ordinaryThrottle = new Throttle(clock, threads.loop());
   }

@@ -23,9 +23,10 @@ class DialerTest {
 
   @Test
   void hungHandshakesOfPatientCallsLeaveOneForAShortCall() {
-    Address address = Address.parseAll("http://a", /* hasCa= */ false, /* secret= */ "").getFirst();
-    var endpoint = new Endpoint(address, Tls.of(null, null), clock, threads, () -> false);
-    var dialer = new Dialer(endpoint, clock, threads.loop(), handshakes::add);
+    Endpoint endpoint =
+        Endpoint.parseAll("http://a", /* hasCa= */ false, /* secret= */ "").getFirst();
+    var pool = new Pool(endpoint, Tls.of(null, null), clock, threads, () -> false);
+    var dialer = new Dialer(pool, clock, threads.loop(), handshakes::add);
     for (int count = 0; count < 10; count++) {
       dialer.join(waiter(2000));
     }

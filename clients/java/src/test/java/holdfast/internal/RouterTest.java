@@ -25,10 +25,10 @@ class RouterTest {
         new Router.Policy(/* followsMembers= */ true, /* followsLeader= */ true, hasSecrets);
 
     return new Router(
-        Address.parseAll(endpoints, /* hasCa= */ false, /* secret= */ ""),
+        Endpoint.parseAll(endpoints, /* hasCa= */ false, /* secret= */ ""),
         policy,
         clock,
-        address -> new Endpoint(address, Tls.of(null, null), clock, threads, () -> false));
+        endpoint -> new Pool(endpoint, Tls.of(null, null), clock, threads, () -> false));
   }
 
   /** Returns whether the router accepts a response that names b as the leader. */
@@ -42,7 +42,7 @@ class RouterTest {
             "Holdfast-Members",
             members);
     return router.learn(
-        Address.parseAll(source, /* hasCa= */ false, /* secret= */ "").getFirst(),
+        Endpoint.parseAll(source, /* hasCa= */ false, /* secret= */ "").getFirst(),
         new HttpReply(200, headers, "", new Json()));
   }
 
@@ -57,7 +57,7 @@ class RouterTest {
       String endpoints, boolean hasSecrets, String expected) {
     Router router = router(endpoints, hasSecrets);
     respond(router, endpoints, "one", "http://a,http://b");
-    assertEquals(expected, "http://" + router.pick(Set.of()).address.host());
+    assertEquals(expected, "http://" + router.pick(Set.of()).endpoint.host());
   }
 
   @Test

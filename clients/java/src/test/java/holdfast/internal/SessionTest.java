@@ -169,7 +169,7 @@ class SessionTest extends NodeFixture {
 
   @Test
   void grantThatArrivesAfterTheNoticeOfItsLossIsLost() throws Exception {
-    TakenLocks.Notice before = keeper.taken.latest();
+    TakenLocks.LossReport before = keeper.taken.latest();
     Options options = Options.in(keeper);
     Holding holding =
         new Acquisition(

@@ -62,7 +62,7 @@ class ValidationTest {
   void endpointWithoutASchemeUsesTlsIfAnotherDoes() {
     assertEquals(
         "[https://a/Locks, https://[::1]:7100]",
-        Address.parseAll(
+        Endpoint.parseAll(
                 " HTTPS://A:443/Locks/;\n[::1]:7100,", /* hasCa= */ false, /* secret= */ "")
             .toString());
   }
@@ -77,7 +77,7 @@ class ValidationTest {
       each.endpoints("a.invalid:7100", "localhost:7100", "http://b.invalid:7100");
       assertEquals(
           "[https://a.invalid:7100, https://localhost:7100, http://b.invalid:7100]",
-          each.addresses("the access key").toString());
+          each.parseEndpoints("the access key").toString());
     }
   }
 
