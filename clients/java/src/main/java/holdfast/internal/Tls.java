@@ -105,10 +105,9 @@ final class Tls {
   /** Describes the failure of a connection, with advice if it is about a certificate. */
   static String explain(Throwable failure, boolean isFirstUseOfTls) {
     String message = failure.getClass().getSimpleName() + ": " + failure.getMessage();
-    if (WorkResult.causes(failure).anyMatch(CertificateExpiredException.class::isInstance)) {
+    if (Causes.of(failure).anyMatch(CertificateExpiredException.class::isInstance)) {
       return "the server's certificate has expired";
-    } else if (WorkResult.causes(failure)
-        .anyMatch(CertificateNotYetValidException.class::isInstance)) {
+    } else if (Causes.of(failure).anyMatch(CertificateNotYetValidException.class::isInstance)) {
       return "the server's certificate is not valid yet";
     } else if (WRONG_NAME.matcher(message).find()) {
       return "the server's certificate does not match the endpoint (" + message + ")";

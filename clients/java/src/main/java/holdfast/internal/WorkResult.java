@@ -6,8 +6,6 @@ import holdfast.internal.StopReason.Loss;
 import java.io.InterruptedIOException;
 import java.net.SocketTimeoutException;
 import java.nio.channels.ClosedByInterruptException;
-import java.util.Objects;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -17,9 +15,6 @@ import org.jspecify.annotations.Nullable;
  */
 record WorkResult<T extends @Nullable Object>(
     @Nullable T value, @Nullable Throwable thrown, @Nullable StopReason stop) {
-  /** A chain of causes can be circular. */
-  private static final int CAUSES_MAX = 32;
-
   /** Adds a loss that only the release has revealed. */
   WorkResult<T> afterRelease(@Nullable HoldfastException failure) {
     if (!(failure instanceof LockLostException lost)) {
@@ -43,7 +38,7 @@ record WorkResult<T extends @Nullable Object>(
     }
     String code = stop.toException().code();
     boolean isReaction =
-        causes(thrown)
+        Causes.of(thrown)
             .anyMatch(cause ->
                 isInterrupt(cause)
                     || (cause instanceof HoldfastException e && e.code().equals(code)));
@@ -70,10 +65,6 @@ record WorkResult<T extends @Nullable Object>(
       throw (X) thrown;
     }
     return value;
-  }
-
-  static Stream<Throwable> causes(Throwable thrown) {
-    return Stream.iterate(thrown, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX);
   }
 
   private static boolean isInterrupt(Throwable thrown) {

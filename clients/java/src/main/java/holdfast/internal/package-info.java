@@ -1,5 +1,32 @@
 /**
- * The implementation of the client, which can change in any release. ARCHITECTURE.md describes it.
+ * The implementation of the client, which can change in any release. Start reading at {@code
+ * LockingRecipe.callLocked}.
+ *
+ * <p>The classes form the layers that clients/ARCHITECTURE.md describes. A class uses only its own
+ * layer and later ones, except that {@code Settings.build} creates the client. The layers share one
+ * package, because their classes would otherwise have to be public.
+ *
+ * <ol>
+ *   <li>Recipes: Candidate, DefaultClient, DefaultSession, ElectionRecipe, Handles, JobRecipe,
+ *       LazyResults, LeaderObserver, LockFactory, LockReader, LockRecipe, LockingRecipe,
+ *       MultiLockRecipe, PartitionRecipe, PartitionSession, PartitionWorker, Recipe, RunAttempt,
+ *       ScheduleRecipe, Scheduler, Supervisor
+ *   <li>Leases: Acquisition, Engine, Execution, ExitWatcher, GrantedLock, Holding, Lease,
+ *       LeaseSignal, LockKeeper, Mode, Options, QueueListenerCall, ReentryDetector, Renewer,
+ *       RunOutcome, RunningWork, ScheduleRegistry, SessionKeeper, Shutdown, TakenLocks, Validity,
+ *       WorkResult
+ *   <li>Calls: Attempt, AttemptResult, Call, FailedReply, Failures, Lane, RejectionException,
+ *       Request, Response, Router, Throttle, Transport
+ *   <li>Connections: Connection, Dialer, HttpReply, Pool, Resolver, ResponseTooLargeException
+ *   <li>Settings: AccessKey, Certificates, ClientCertificate, Credential, Der, Endpoint,
+ *       ExtraHeaders, Names, Option, PrivateKeys, Reloader, SettingFile, Settings, SuppliedKey, Tls
+ *   <li>Base: Activities, Backoff, Cancellation, Causes, Clock, EventLoop, Json, Log, Mailbox,
+ *       Printable, Priority, Registration, StopReason, Threads, Waits
+ * </ol>
+ *
+ * <p>Gson parses JSON, and HttpCore reads and writes HTTP messages. Only {@code Json} and {@code
+ * Connection} import them, and the build relocates both. The module descriptor in src/main/module
+ * is added after the relocation.
  */
 @NullMarked
 package holdfast.internal;
