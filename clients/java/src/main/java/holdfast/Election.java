@@ -58,7 +58,8 @@ public interface Election {
 
   /**
    * Passes the current leader, and then each change, to a listener in a background thread. A slow
-   * listener skips to the current leader.
+   * listener skips to the current leader. The error {@code unauthenticated} ends the observer,
+   * unless the key comes from a file or a supplier.
    */
   @CanIgnoreReturnValue
   Worker observe(Consumer<? super Optional<Leader>> listener);

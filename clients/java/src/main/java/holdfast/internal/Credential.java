@@ -11,4 +11,9 @@ interface Credential<T> {
   default Optional<T> reread(long patienceMs) {
     return Optional.of(current(patienceMs));
   }
+
+  /** Returns whether the value comes from a file or a supplier, so that a denial may not last. */
+  default boolean canChange() {
+    return false;
+  }
 }

@@ -59,6 +59,9 @@ final class LeaderObserver {
       try {
         follow(refresh().pool());
       } catch (HoldfastException e) {
+        if (e.code().equals("unauthenticated") && !engine.transport.canKeyChange()) {
+          throw e;
+        }
         supervisor.backOff(e, failures++);
       } catch (IOException e) {
         // A restart of the node breaks the stream once, which is not worth a warning.

@@ -55,6 +55,11 @@ final class Reloader<T> implements Supplier<T>, Credential<T> {
     return get();
   }
 
+  @Override
+  public boolean canChange() {
+    return true;
+  }
+
   /** Reads the files, unless the read of another thread outlasts the patience. */
   @Override
   public Optional<T> reread(long patienceMs) {

@@ -45,6 +45,11 @@ final class SuppliedKey implements Credential<String> {
     return key;
   }
 
+  @Override
+  public boolean canChange() {
+    return true;
+  }
+
   /** Outlasts the patience, because each retry would otherwise miss the result of a slow call. */
   @Override
   public Optional<String> reread(long patienceMs) {

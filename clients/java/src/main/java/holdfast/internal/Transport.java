@@ -108,6 +108,11 @@ final class Transport {
     return Optional.of(headers(cluster, extra.get(), bearer.get()));
   }
 
+  /** Returns whether a key that the nodes have rejected may be replaced while the client runs. */
+  boolean canKeyChange() {
+    return key.canChange() || extraHeaders.canChange();
+  }
+
   private Map<String, String> headers(String cluster, Map<String, String> extra, String bearer) {
     Map<String, String> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
     headers.put("User-Agent", "holdfast-java");
