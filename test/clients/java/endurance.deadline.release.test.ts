@@ -57,7 +57,7 @@ t.test('virtual threads keep their locks while their carriers are busy', { ...op
   t.equal(output, '500 callers kept their locks\n')
 })
 
-t.test('the client follows the leader, and leaves a frozen node within 2.5 s', { ...options }, async (t) => {
+t.test('the client follows the leader, and leaves a frozen node within 1.5 s', { ...options }, async (t) => {
   const cluster = await ProcessCluster.start(t, 3)
   const leader = await cluster.leader()
   const env = { HOLDFAST_ENDPOINTS: cluster.othersThan(leader)[0]?.url }
@@ -71,7 +71,7 @@ t.test('the client follows the leader, and leaves a frozen node within 2.5 s', {
   leader.signal('SIGSTOP')
   await cluster.leader()
   const delayMs = await acquireMs()
-  t.ok(delayMs > 2000, 'the client was at the leader')
-  t.ok(delayMs < 2500, `the acquire took ${delayMs} ms`)
-  t.ok((await acquireMs()) < 2000, 'the client does not return to the frozen node')
+  t.ok(delayMs > 500, 'the client was at the leader')
+  t.ok(delayMs < 1500, `the acquire took ${delayMs} ms`)
+  t.ok((await acquireMs()) < 500, 'the client does not return to the frozen node')
 })

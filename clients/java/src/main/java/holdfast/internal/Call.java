@@ -21,9 +21,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * Retries one request. It tries the endpoints in rounds, and backs off after each round.
  *
- * <p>An attempt is late if it has no response after the call's patience. The next attempt then
- * starts, but the late one stays open, because all nodes may be slow. All of this happens on the
- * event loop, so a call needs no thread between its attempts.
+ * <p>An attempt is late if it has no response after the call's patience, or sooner if it is the
+ * first and {@link ResponseTimes} expects less. The call then hedges: the next attempt starts, but
+ * the late one stays open, because all nodes may be slow. All of this happens on the event loop, so
+ * a call needs no thread between its attempts.
  */
 final class Call {
   private static final long PATIENCE_MIN_MS = 250;
@@ -186,11 +187,14 @@ final class Call {
       return;
     }
     Pool pool = transport.router.pick(round.keySet());
+    var history =
+        new Attempt.History(
+            firstPool == null, isProbing, failedWhenNew.contains(pool), hasRotatedKey);
     firstPool = requireNonNullElse(firstPool, pool);
     makeRoomAt(pool);
-    current = new Attempt(transport, request, pool, patienceMs, this::handle);
+    current = new Attempt(transport, request, pool, patienceMs, history, this::handle);
     open.add(current);
-    current.start(isProbing, failedWhenNew.contains(pool), hasRotatedKey);
+    current.start();
   }
 
   /** Limits the open attempts, of which only one may wait for a connection to each endpoint. */

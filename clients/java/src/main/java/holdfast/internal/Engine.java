@@ -46,10 +46,10 @@ final class Engine {
   /** The releases and withdrawals in progress. */
   final Activities cleanups = new Activities();
 
-  Engine(Settings settings) {
+  Engine(Settings settings, Clock clock) {
+    this.clock = clock;
     owner = settings.ownerOrDefault();
     timeoutMs = settings.timeoutMs;
-    clock = Clock.system(settings.wallClock);
     threads = new Threads(clock);
     loop = threads.loop();
     log = new Log(threads);

@@ -32,6 +32,9 @@ final class Pool {
 
   final Endpoint endpoint;
 
+  /** When any attempt last got a response here. */
+  long respondedAt;
+
   private final Tls tls;
   private final Resolver resolver;
   private final EventLoop loop;

@@ -26,4 +26,12 @@ enum Priority {
   boolean isUrgent() {
     return this == RENEWAL || this == RELEASE;
   }
+
+  /**
+   * Returns whether such a call leaves a silent node early. Renewals and long polls gain little by
+   * that, and there can be thousands of them.
+   */
+  boolean hedgesEarly() {
+    return this == RELEASE || this == ORDINARY;
+  }
 }

@@ -18,6 +18,7 @@ final class Transport {
   final Clock clock;
   final Threads threads;
   final Router router;
+  final ResponseTimes responseTimes;
   final Throttle releaseThrottle;
   final Throttle ordinaryThrottle;
 
@@ -56,6 +57,7 @@ final class Transport {
             policy,
             clock,
             endpoint -> new Pool(endpoint, tls, clock, threads, this::hasReservation));
+    responseTimes = new ResponseTimes(clock);
     releaseThrottle = new Throttle(clock, threads.loop());
     ordinaryThrottle = new Throttle(clock, threads.loop());
   }

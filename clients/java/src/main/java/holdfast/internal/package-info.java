@@ -16,7 +16,7 @@
  *       RunOutcome, RunningWork, ScheduleRegistry, SessionKeeper, Shutdown, TakenLocks, Validity,
  *       WorkResult
  *   <li>Calls: Attempt, AttemptResult, Call, FailedReply, Failures, Lane, RejectionException,
- *       Request, Response, Router, Throttle, Transport
+ *       Request, Response, ResponseTimes, Router, Throttle, Transport
  *   <li>Connections: Connection, Dialer, HttpReply, Pool, Resolver, ResponseTooLargeException
  *   <li>Settings: AccessKey, Certificates, ClientCertificate, Credential, Der, Endpoint,
  *       ExtraHeaders, Names, Option, PrivateKeys, Reloader, SettingFile, Settings, SuppliedKey, Tls

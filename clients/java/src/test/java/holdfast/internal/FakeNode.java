@@ -1,22 +1,49 @@
 package holdfast.internal;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNullElse;
 
 import com.sun.net.httpserver.HttpExchange;
+import com.sun.net.httpserver.HttpHandler;
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.util.Map;
-import java.util.Set;
+import java.util.Queue;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.LinkedBlockingQueue;
 
 /** Responds to each path as the test says, and to all others with {@code not_found}. */
 final class FakeNode implements AutoCloseable {
-  private record Reply(int status, String body) {}
+  /** A request that waits until the test responds. */
+  record Exchange(HttpExchange http) {
+    String query() {
+      return requireNonNullElse(http.getRequestURI().getQuery(), "");
+    }
 
-  private final Map<String, Reply> replies = new ConcurrentHashMap<>();
-  private final Set<String> requestedPaths = ConcurrentHashMap.newKeySet();
+    Json body() throws IOException {
+      return Json.parse(new String(http.getRequestBody().readAllBytes(), UTF_8));
+    }
+
+    void respond(int status, String body) throws IOException {
+      try (http) {
+        byte[] content = body.getBytes(UTF_8);
+        http.sendResponseHeaders(status, content.length);
+        http.getResponseBody().write(content);
+      }
+    }
+
+    void reject(int status, String code) throws IOException {
+      Json problem = new Json().put("type", "urn:holdfast:error:" + code).put("code", code);
+      respond(status, problem.toString());
+    }
+  }
+
+  private final Map<String, HttpHandler> handlers = new ConcurrentHashMap<>();
+  private final Queue<String> requestedPaths = new ConcurrentLinkedQueue<>();
   private final HttpServer server;
 
   FakeNode() throws IOException {
@@ -25,20 +52,39 @@ final class FakeNode implements AutoCloseable {
     server.start();
   }
 
+  String url() {
+    return "http://127.0.0.1:" + server.getAddress().getPort();
+  }
+
   Settings settings() {
-    return new Settings(Map.of("HOLDFAST_ENDPOINTS", "127.0.0.1:" + server.getAddress().getPort()));
+    return new Settings(Map.of("HOLDFAST_ENDPOINTS", url()));
   }
 
   void respond(String path, String body) {
-    replies.put(path, new Reply(200, body));
+    respond(path, 200, body);
+  }
+
+  void respond(String path, int status, String body) {
+    handlers.put(path, http -> new Exchange(http).respond(status, body));
   }
 
   void reject(String path, int status, String code) {
-    replies.put(path, problem(status, code));
+    handlers.put(path, http -> new Exchange(http).reject(status, code));
+  }
+
+  /** Passes the requests for a path to the test. */
+  BlockingQueue<Exchange> intercept(String path) {
+    BlockingQueue<Exchange> exchanges = new LinkedBlockingQueue<>();
+    handlers.put(path, http -> exchanges.add(new Exchange(http)));
+    return exchanges;
   }
 
   boolean hasReceived(String path) {
     return requestedPaths.contains(path);
+  }
+
+  long count(String path) {
+    return requestedPaths.stream().filter(path::equals).count();
   }
 
   @Override
@@ -46,19 +92,14 @@ final class FakeNode implements AutoCloseable {
     server.stop(0);
   }
 
-  private static Reply problem(int status, String code) {
-    Json problem = new Json().put("type", "urn:holdfast:error:" + code).put("code", code);
-    return new Reply(status, problem.toString());
-  }
-
-  private void handle(HttpExchange exchange) throws IOException {
-    try (exchange) {
-      String path = exchange.getRequestURI().getPath();
-      requestedPaths.add(path);
-      Reply reply = replies.getOrDefault(path, problem(404, "not_found"));
-      byte[] body = reply.body().getBytes(UTF_8);
-      exchange.sendResponseHeaders(reply.status(), body.length);
-      exchange.getResponseBody().write(body);
+  private void handle(HttpExchange http) throws IOException {
+    String path = http.getRequestURI().getPath();
+    HttpHandler handler = handlers.get(path);
+    requestedPaths.add(path);
+    if (handler == null) {
+      new Exchange(http).reject(404, "not_found");
+    } else {
+      handler.handle(http);
     }
   }
 }
