@@ -3,10 +3,8 @@ package holdfast.internal;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNull;
 
-import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStream;
-import java.io.InputStreamReader;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Proxy;
@@ -37,6 +35,7 @@ import org.jspecify.annotations.Nullable;
 final class Connection implements AutoCloseable {
   static final int CONNECT_TIMEOUT_MS = 20_000;
   private static final int BODY_BYTES_MAX = 16 << 20;
+  private static final int PROBLEM_BYTES_MAX = 65_536;
 
   /** Each waiter has a connection with three buffers, whose default size would cost it 96 KiB. */
   private static final Http1Config LIMITS =
@@ -45,6 +44,9 @@ final class Connection implements AutoCloseable {
           .setMaxLineLength(65_536)
           .setMaxHeaderCount(200)
           .build();
+
+  /** The response to a request for events. The reply has a body only if it is an error. */
+  record Stream(HttpReply reply, InputStream content) {}
 
   private final Endpoint endpoint;
   private final Resolver resolver;
@@ -67,15 +69,16 @@ final class Connection implements AutoCloseable {
     return http.isOpen() && !closed.isCanceled();
   }
 
-  /** Connects, unless that has already happened. */
   void connect() throws IOException {
-    if (!http.isOpen()) {
-      Socket socket = dial();
-      socket.setTcpNoDelay(true);
-      socket.setSoTimeout(CONNECT_TIMEOUT_MS);
-      http.bind(endpoint.isSecure() ? tls.handshake(socket, endpoint) : socket);
-      socket.setSoTimeout(0);
-    }
+    connect(CONNECT_TIMEOUT_MS);
+  }
+
+  private void connect(int timeoutMs) throws IOException {
+    Socket socket = dial(timeoutMs);
+    socket.setTcpNoDelay(true);
+    socket.setSoTimeout(timeoutMs);
+    http.bind(endpoint.isSecure() ? tls.handshake(socket, endpoint) : socket);
+    socket.setSoTimeout(0);
   }
 
   HttpReply exchange(String method, String path, Map<String, String> headers, @Nullable Json body)
@@ -89,24 +92,23 @@ final class Connection implements AutoCloseable {
         null, response, HttpCoreContext.create())) {
       close();
     }
-    Map<String, String> received = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
-    for (Header header : response.getHeaders()) {
-      received.put(header.getName(), header.getValue());
-    }
-    String text = new String(content, UTF_8);
-    return new HttpReply(response.getCode(), received, text, Json.parse(text));
+    return toReply(response, content);
   }
 
-  /** Opens an endless response, whose reads fail after a silence. */
-  BufferedReader stream(String path, Map<String, String> headers, int silenceMaxMs)
-      throws IOException {
-    connect();
-    http.setSocketTimeout(Timeout.ofMilliseconds(silenceMaxMs));
+  /** Connects, and requests server-sent events. Each step fails after the timeout. */
+  Stream stream(String path, Map<String, String> headers, int timeoutMs) throws IOException {
+    connect(timeoutMs);
+    limitSilence(timeoutMs);
     ClassicHttpResponse response = send("GET", path, headers, null);
-    if (response.getCode() != 200) {
-      throw new IOException("the response has the status " + response.getCode());
-    }
-    return new BufferedReader(new InputStreamReader(contentOf(response), UTF_8));
+    InputStream content = contentOf(response);
+    boolean isError = response.getCode() != 200;
+    byte[] problem = isError ? content.readNBytes(PROBLEM_BYTES_MAX) : new byte[0];
+    return new Stream(toReply(response, problem), content);
+  }
+
+  /** Makes a read fail if it gets no byte for this long. */
+  void limitSilence(int silenceMaxMs) {
+    http.setSocketTimeout(Timeout.ofMilliseconds(silenceMaxMs));
   }
 
   @Override
@@ -115,7 +117,7 @@ final class Connection implements AutoCloseable {
   }
 
   /** Tries each IP address until one accepts the connection. */
-  private Socket dial() throws IOException {
+  private Socket dial(int timeoutMs) throws IOException {
     IOException failure = null;
     for (InetAddress candidate : resolver.resolve()) {
       var socket = new Socket(Proxy.NO_PROXY);
@@ -123,7 +125,7 @@ final class Connection implements AutoCloseable {
       closed.onCancel(_ -> Closer.closeQuietly(socket));
       try {
         ip = candidate;
-        socket.connect(new InetSocketAddress(candidate, endpoint.port()), CONNECT_TIMEOUT_MS);
+        socket.connect(new InetSocketAddress(candidate, endpoint.port()), timeoutMs);
         return socket;
       } catch (IOException e) {
         failure = e;
@@ -164,6 +166,15 @@ final class Connection implements AutoCloseable {
       http.receiveResponseEntity(response);
     }
     return response;
+  }
+
+  private static HttpReply toReply(ClassicHttpResponse response, byte[] content) {
+    Map<String, String> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
+    for (Header header : response.getHeaders()) {
+      headers.put(header.getName(), header.getValue());
+    }
+    String text = new String(content, UTF_8);
+    return new HttpReply(response.getCode(), headers, text, Json.parse(text));
   }
 
   private static InputStream contentOf(ClassicHttpResponse response) throws IOException {

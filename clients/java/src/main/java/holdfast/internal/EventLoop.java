@@ -5,11 +5,13 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -53,6 +55,13 @@ final class EventLoop implements Executor {
     if (isStopped && tasks.remove(key) != null) {
       task.run();
     }
+  }
+
+  /** Waits for the result of a task, in a thread of the client that may block. */
+  <T> T call(Supplier<T> task) throws InterruptedException {
+    CompletableFuture<T> result = CompletableFuture.supplyAsync(task, this);
+    Waits.await(result, Waits.FOREVER_MS);
+    return result.join();
   }
 
   /** Runs a task after a delay, unless the loop stops first. */

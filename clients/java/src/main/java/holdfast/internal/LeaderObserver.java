@@ -2,9 +2,6 @@ package holdfast.internal;
 
 import holdfast.HoldfastException;
 import holdfast.Leader;
-import java.io.BufferedReader;
-import java.io.IOException;
-import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Consumer;
@@ -16,9 +13,6 @@ import org.jspecify.annotations.Nullable;
  */
 final class LeaderObserver {
   private static final Backoff BACKOFF = new Backoff(100, 5000);
-
-  /** An idle stream has a heartbeat every three seconds. */
-  private static final int SILENCE_MAX_MS = 10_000;
 
   private static final Set<String> IRRELEVANT_EVENTS = Set.of("progress", "queued", "left");
 
@@ -63,7 +57,7 @@ final class LeaderObserver {
           throw e;
         }
         supervisor.backOff(e, failures++);
-      } catch (IOException e) {
+      } catch (StreamException e) {
         // A restart of the node breaks the stream once, which is not worth a warning.
         if (failures == 3) {
           supervisor.warn("cannot stream events, so changes are noticed late: " + e.getMessage());
@@ -73,28 +67,21 @@ final class LeaderObserver {
     }
   }
 
-  private void follow(Pool pool) throws IOException, InterruptedException {
-    try (Connection connection = pool.newConnection();
-        var listening = supervisor.stopping.onCancel(_ -> connection.close())) {
-      Map<String, String> headers = engine.transport.headers("", SILENCE_MAX_MS);
-      BufferedReader events =
-          connection.stream(
-              "/v1/events?state=false&lock=" + Names.encode(name), headers, SILENCE_MAX_MS);
+  private void follow(Pool pool) throws StreamException, InterruptedException {
+    Request request = Request.get("/v1/events?state=false&lock=" + Names.encode(name));
+    try (var stream = new StreamReader(engine.transport, pool, supervisor.stopping)) {
+      stream.open(request, "", StreamReader.SILENCE_MAX_MS);
       long readAt = refresh().sentAt();
-      for (String line = events.readLine(); line != null; line = events.readLine()) {
-        if (!line.startsWith("event:")) {
-          continue;
-        }
-        String event = line.substring("event:".length()).strip();
-        if (event.equals("progress")) {
+      while (true) {
+        String type = stream.next().type();
+        if (type.equals("progress")) {
           failures = 0;
         }
-        if (!IRRELEVANT_EVENTS.contains(event)
+        if (!IRRELEVANT_EVENTS.contains(type)
             || engine.clock.now() - readAt > Router.REFRESH_INTERVAL_MS) {
           readAt = refresh().sentAt();
         }
       }
-      throw new IOException("the node has ended the stream");
     }
   }
 

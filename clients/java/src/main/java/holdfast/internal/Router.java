@@ -18,6 +18,7 @@ import java.util.stream.Stream;
  */
 final class Router {
   static final String REPLACED = "the endpoints now belong to another cluster";
+  static final String OTHER_CLUSTER = "the node belongs to another cluster";
   static final long REFRESH_INTERVAL_MS = 20_000;
 
   private static final int MEMBERS_MAX = 16;
@@ -95,6 +96,15 @@ final class Router {
 
   /** Reads the headers of a response, and returns whether it comes from the cluster in use. */
   boolean learn(Endpoint source, HttpReply reply) {
+    boolean isOwn = learnCluster(source, reply);
+    if (isOwn && !reply.header("Holdfast-Cluster").isEmpty()) {
+      learnLeader(reply.header("Holdfast-Leader"));
+    }
+    return isOwn;
+  }
+
+  /** Like {@link #learn}, but ignores the leader, so that a stream moves no call. */
+  boolean learnCluster(Endpoint source, HttpReply reply) {
     String named = reply.header("Holdfast-Cluster");
     if (configured.contains(source)) {
       if (named.isEmpty()) {
@@ -106,7 +116,6 @@ final class Router {
       return false;
     }
     learnMembers(source, reply.header("Holdfast-Members"));
-    learnLeader(reply.header("Holdfast-Leader"));
     refreshAt = clock.now() + REFRESH_INTERVAL_MS;
     return true;
   }

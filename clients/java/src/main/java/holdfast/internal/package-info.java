@@ -15,8 +15,9 @@
  *       LeaseSignal, LockKeeper, Mode, Options, QueueListenerCall, ReentryDetector, Renewer,
  *       RunOutcome, RunningWork, ScheduleRegistry, SessionKeeper, Shutdown, TakenLocks, Validity,
  *       WorkResult
- *   <li>Calls: Attempt, AttemptResult, Call, FailedReply, Failures, Lane, RejectionException,
- *       Request, Response, ResponseTimes, Router, Throttle, Transport
+ *   <li>Calls: Attempt, AttemptResult, Call, EventParser, FailedReply, Failures, Lane,
+ *       RejectionException, Request, Response, ResponseTimes, Router, StreamException,
+ *       StreamReader, Throttle, Transport
  *   <li>Connections: Connection, Dialer, HttpReply, Pool, Resolver, ResponseTooLargeException
  *   <li>Settings: AccessKey, Certificates, ClientCertificate, Credential, Der, Endpoint,
  *       ExtraHeaders, Names, Option, PrivateKeys, Reloader, SettingFile, Settings, SuppliedKey, Tls
