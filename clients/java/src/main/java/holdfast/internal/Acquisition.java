@@ -176,6 +176,19 @@ final class Acquisition {
     long pollMs = options.queueListener() == null ? FIRST_POLL_MS : 0;
     Response response = poll(requestId, pollMs, Priority.ORDINARY);
     wasAccepted = true;
+    if (!response.isQueued()) {
+      return response;
+    }
+    // A call that is merely slow does not count, because a stream would add to the cluster's load.
+    try (var monitored = engine.transport.monitor.addUser(response.sentAt())) {
+      return pollWhileQueued(requestId, response, pollMs);
+    }
+  }
+
+  private Response pollWhileQueued(String requestId, Response first, long firstPollMs)
+      throws InterruptedException {
+    Response response = first;
+    long pollMs = firstPollMs;
     boolean hasWarned = false;
     while (response.isQueued()) {
       hasWarned = hasWarned || engine.reentries.warnIfHeld(names);

@@ -159,6 +159,12 @@ final class Call {
     attemptAfter(0);
   }
 
+  void hedgeIfAt(Pool pool) {
+    if (current != null && current.pool == pool) {
+      current.becomeLate();
+    }
+  }
+
   void fail(HoldfastException cause) {
     if (!done.isDone()) {
       error = cause;
@@ -224,6 +230,7 @@ final class Call {
     }
 
     transport.noteAvailability();
+    transport.monitor.noteSuccess(attempt.pool, beganAt);
     transport.router.prefer(attempt.pool, requireNonNull(firstPool));
     switch (result) {
       case Failure rejection -> error = rejection.error();

@@ -13,6 +13,7 @@ final class Engine {
   final Threads threads;
   final EventLoop loop;
   final Log log;
+  final RenewalHints hints;
   final Transport transport;
   final ReentryDetector reentries;
   final ScheduleRegistry schedules = new ScheduleRegistry();
@@ -54,8 +55,9 @@ final class Engine {
     loop = threads.loop();
     log = new Log(threads);
     reentries = new ReentryDetector(clock, log);
+    hints = new RenewalHints(clock, loop);
     try {
-      transport = new Transport(settings, clock, threads, log);
+      transport = new Transport(settings, clock, threads, log, hints);
     } catch (RuntimeException invalid) {
       threads.close();
       throw invalid;

@@ -31,6 +31,7 @@ final class Lease {
   Lease(Engine engine, String name, String cluster, Validity validity, Cancellation parent) {
     this(engine, name, cluster, validity, parent, null);
     end.closeOnCancel(engine.transport.reserveConnection());
+    end.closeOnCancel(engine.transport.monitor.addUser(engine.clock.now()));
     end.closeOnCancel(
         engine.terminated.onCancel(_ -> lose("", "the client was closed before the work ended")));
   }

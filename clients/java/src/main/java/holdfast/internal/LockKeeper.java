@@ -43,7 +43,8 @@ final class LockKeeper implements Renewer.Subject {
       activity = engine.pending.enter();
       sessionCall = Registration.NONE;
       sessionUser = Registration.NONE;
-      Renewer.start(engine, lease, this);
+      Renewer renewer = Renewer.start(engine, lease, this);
+      engine.hints.addGrant(lock.token(), lease, renewer::renewEarly);
     } else {
       lease = session.lease.forLock(lock, working);
       activity = Registration.NONE;

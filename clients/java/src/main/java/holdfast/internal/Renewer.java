@@ -18,6 +18,13 @@ final class Renewer {
     default void noteRenewal(Response response) {}
   }
 
+  private enum State {
+    WAITING,
+    RENEWING,
+    /** A hint has arrived during a renewal, which the cluster may have handled before its cause. */
+    RENEWING_OUTDATED
+  }
+
   private final Engine engine;
   private final Lease lease;
   private final Subject subject;
@@ -25,6 +32,7 @@ final class Renewer {
   /** The timer or the call of the next renewal. */
   private volatile Registration renewal = Registration.NONE;
 
+  private State state = State.WAITING;
   private int failures;
 
   private Renewer(Engine engine, Lease lease, Subject subject) {
@@ -33,15 +41,26 @@ final class Renewer {
     this.subject = subject;
   }
 
-  static void start(Engine engine, Lease lease, Subject subject) {
+  static Renewer start(Engine engine, Lease lease, Subject subject) {
     var renewer = new Renewer(engine, lease, subject);
     renewer.scheduleRenewal(lease.validity().renewAt());
     lease.end.closeOnCancel(() -> renewer.renewal.close());
     lease.end.closeOnCancel(engine.loop.afterFailure(() -> renewer.scheduleRenewal(0)));
+    return renewer;
+  }
+
+  /** Renews now, or after the renewal in progress. Only the event loop may call this. */
+  void renewEarly() {
+    if (state == State.WAITING) {
+      scheduleRenewal(0);
+    } else {
+      state = State.RENEWING_OUTDATED;
+    }
   }
 
   private void scheduleRenewal(long dueAt) {
     renewal.close();
+    state = State.WAITING;
     long delayMs = Math.min(dueAt - engine.clock.now(), Router.REFRESH_INTERVAL_MS);
     renewal = engine.loop.schedule(delayMs, () -> renewIfDue(dueAt));
   }
@@ -57,6 +76,7 @@ final class Renewer {
       return;
     }
     Call call = engine.transport.send(subject.renewal(), lease.remainingMs());
+    state = State.RENEWING;
     renewal = () -> call.abort(StopReason.RELEASED);
     call.onSuccess(this::renewed);
     call.onFailure(this::renewalFailed);
@@ -66,7 +86,7 @@ final class Renewer {
     failures = 0;
     subject.noteRenewal(response);
     lease.extend(lease.validity().renewedBy(response));
-    scheduleRenewal(lease.validity().renewAt());
+    scheduleRenewal(state == State.RENEWING_OUTDATED ? 0 : lease.validity().renewAt());
   }
 
   private void renewalFailed(HoldfastException failure) {

@@ -5,6 +5,7 @@ import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
 import java.util.stream.Stream;
@@ -45,7 +46,8 @@ final class Router {
   private volatile String cluster = "";
   private List<Endpoint> members = List.of();
   private String membersHeader = "";
-  private String leaderHeader = "";
+  private volatile String leader = "";
+  private String followedLeader = "";
   private long followAt;
   private long refreshAt;
 
@@ -74,6 +76,35 @@ final class Router {
 
   int size() {
     return pools.size();
+  }
+
+  /** Returns the last address of a leader that a node has named, or empty. */
+  String leader() {
+    return leader;
+  }
+
+  /** Returns the pool at which calls start. */
+  Pool preferred() {
+    return pools.getFirst();
+  }
+
+  /** Returns the pool for an address that a node has named. */
+  Optional<Pool> find(String address) {
+    return Endpoint.parse(address, "http")
+        .map(this::indexOf)
+        .filter(index -> index >= 0)
+        .map(pools::get);
+  }
+
+  /** Chooses at random, but the leader only as a last resort, because it is the busiest node. */
+  Optional<Pool> pickForStream(Set<Pool> avoided) {
+    List<Pool> candidates = new ArrayList<>(pools);
+    candidates.removeAll(avoided);
+    if (candidates.size() > 1) {
+      find(leader).ifPresent(candidates::remove);
+    }
+    Collections.shuffle(candidates);
+    return candidates.stream().findFirst();
   }
 
   Pool pick(Set<Pool> tried) {
@@ -165,13 +196,17 @@ final class Router {
     }
   }
 
-  private void learnLeader(String header) {
+  /** Learns the leader's address from a header or a notice. It is empty if there is no leader. */
+  void learnLeader(String header) {
+    if (!header.isEmpty()) {
+      leader = header;
+    }
     if (followsLeader
         && !members.isEmpty()
-        && (!header.equals(leaderHeader) || clock.now() > followAt)) {
-      leaderHeader = header;
+        && (!header.equals(followedLeader) || clock.now() > followAt)) {
+      followedLeader = header;
       followAt = clock.now() + FOLLOW_INTERVAL_MS;
-      Endpoint.parse(header, "http").ifPresent(leader -> move(leader, 0));
+      Endpoint.parse(header, "http").ifPresent(endpoint -> move(endpoint, 0));
     }
   }
 

@@ -103,7 +103,8 @@ final class SessionKeeper implements Renewer.Subject {
     signal.stop.follow(engine.closing);
     signal.stop.onCancel(_ -> endAfter(users));
     engine.shutdown.addSession(lease);
-    Renewer.start(engine, lease, this);
+    Renewer renewer = Renewer.start(engine, lease, this);
+    engine.hints.addSession(id, lease, renewer::renewEarly);
     return this;
   }
 

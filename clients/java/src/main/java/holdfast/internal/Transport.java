@@ -18,6 +18,7 @@ final class Transport {
   final Clock clock;
   final Threads threads;
   final Router router;
+  final Monitor monitor;
   final ResponseTimes responseTimes;
   final Throttle releaseThrottle;
   final Throttle ordinaryThrottle;
@@ -31,11 +32,11 @@ final class Transport {
   private final Map<Priority, Lane> lanes = new EnumMap<>(Priority.class);
   private final AtomicInteger leases = new AtomicInteger();
   private final AtomicLong sequence = new AtomicLong();
-  private volatile boolean isClosed;
+  private final Cancellation closed = new Cancellation();
   private long nextWarningAt;
   private boolean hasReportedOutage;
 
-  Transport(Settings settings, Clock clock, Threads threads, Log log) {
+  Transport(Settings settings, Clock clock, Threads threads, Log log, Monitor.Leases hinted) {
     this.clock = clock;
     this.threads = threads;
     this.log = log;
@@ -60,6 +61,8 @@ final class Transport {
     responseTimes = new ResponseTimes(clock);
     releaseThrottle = new Throttle(clock, threads.loop());
     ordinaryThrottle = new Throttle(clock, threads.loop());
+    monitor = new Monitor(this, hinted);
+    monitor.start(closed);
   }
 
   /** Starts a call, which is retried until it has a definite response or the time is up. */
@@ -68,13 +71,20 @@ final class Transport {
     threads
         .loop()
         .execute(() -> {
-          if (isClosed) {
+          if (closed.isCanceled()) {
             call.fail(StopReason.CLOSED.toException());
           } else {
             call.enqueue(lanes.computeIfAbsent(request.priority, Lane::new));
           }
         });
     return call;
+  }
+
+  /** Makes all attempts at an endpoint late, because its node is no longer the leader. */
+  void hedgeCallsAt(Pool pool) {
+    for (Lane lane : lanes.values()) {
+      lane.calls().forEach(call -> call.hedgeIfAt(pool));
+    }
   }
 
   /** Keeps the best connection to each endpoint for urgent calls, until the result is closed. */
@@ -147,17 +157,17 @@ final class Transport {
   }
 
   void close() {
-    var closed = new CompletableFuture<Void>();
+    var done = new CompletableFuture<Void>();
     threads
         .loop()
         .execute(() -> {
-          isClosed = true;
+          closed.cancel(StopReason.CLOSED);
           for (Lane lane : lanes.values()) {
             lane.calls().forEach(call -> call.fail(StopReason.CLOSED.toException()));
           }
           router.close();
-          closed.complete(null);
+          done.complete(null);
         });
-    Waits.awaitUninterruptibly(closed, Waits.FOREVER_MS);
+    Waits.awaitUninterruptibly(done, Waits.FOREVER_MS);
   }
 }

@@ -12,12 +12,12 @@
  *       MultiLockRecipe, PartitionRecipe, PartitionSession, PartitionWorker, Recipe, RunAttempt,
  *       ScheduleRecipe, Scheduler, Supervisor
  *   <li>Leases: Acquisition, Engine, Execution, ExitWatcher, GrantedLock, Holding, Lease,
- *       LeaseSignal, LockKeeper, Mode, Options, QueueListenerCall, ReentryDetector, Renewer,
- *       RunOutcome, RunningWork, ScheduleRegistry, SessionKeeper, Shutdown, TakenLocks, Validity,
- *       WorkResult
- *   <li>Calls: Attempt, AttemptResult, Call, EventParser, FailedReply, Failures, Lane,
- *       RejectionException, Request, Response, ResponseTimes, Router, StreamException,
- *       StreamReader, Throttle, Transport
+ *       LeaseSignal, LockKeeper, Mode, Options, QueueListenerCall, ReentryDetector, RenewalHints,
+ *       Renewer, RunOutcome, RunningWork, ScheduleRegistry, SessionKeeper, Shutdown, TakenLocks,
+ *       Validity, WorkResult
+ *   <li>Calls: Attempt, AttemptResult, Call, EventParser, FailedReply, Failures, Lane, Monitor,
+ *       NoticeStream, RejectionException, Request, Response, ResponseTimes, Router,
+ *       StreamException, StreamReader, Throttle, Transport
  *   <li>Connections: Connection, Dialer, HttpReply, Pool, Resolver, ResponseTooLargeException
  *   <li>Settings: AccessKey, Certificates, ClientCertificate, Credential, Der, Endpoint,
  *       ExtraHeaders, Names, Option, PrivateKeys, Reloader, SettingFile, Settings, SuppliedKey, Tls

@@ -46,7 +46,8 @@ final class ConformanceAdapter {
                     "partitions",
                     "sessions",
                     "sequence",
-                    "inspect")));
+                    "inspect",
+                    "notices")));
     var adapter = new ConformanceAdapter();
     var input = new BufferedReader(new InputStreamReader(System.in, UTF_8));
     input.lines().map(Json::parse).forEach(adapter::obey);

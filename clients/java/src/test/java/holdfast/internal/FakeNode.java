@@ -40,6 +40,17 @@ final class FakeNode implements AutoCloseable {
       Json problem = new Json().put("type", "urn:holdfast:error:" + code).put("code", code);
       respond(status, problem.toString());
     }
+
+    Exchange beginStream() throws IOException {
+      http.getResponseHeaders().set("Content-Type", "text/event-stream");
+      http.sendResponseHeaders(200, 0);
+      return this;
+    }
+
+    void send(String id, String data) throws IOException {
+      http.getResponseBody().write("id: %s\ndata: %s\n\n".formatted(id, data).getBytes(UTF_8));
+      http.getResponseBody().flush();
+    }
   }
 
   private final Map<String, HttpHandler> handlers = new ConcurrentHashMap<>();

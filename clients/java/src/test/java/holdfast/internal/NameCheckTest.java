@@ -63,7 +63,7 @@ class NameCheckTest extends NodeFixture {
   private void forward(HttpExchange exchange) throws IOException {
     try (exchange) {
       // This gateway cannot stream, so an observer has to read the lock repeatedly.
-      if (exchange.getRequestURI().getPath().equals("/v1/events")) {
+      if (List.of("/v1/events", "/v1/notices").contains(exchange.getRequestURI().getPath())) {
         return;
       }
       String path = exchange.getRequestURI().toString();
