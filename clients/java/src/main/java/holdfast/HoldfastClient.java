@@ -19,8 +19,8 @@ import javax.net.ssl.SSLContext;
  * }
  * }</pre>
  *
- * <p>The methods that return a lock, an election, a job or a group send no request. They return
- * immutable descriptions, which can be kept and reused. A name has 1 to 512 bytes of UTF-8.
+ * <p>The methods that return a lock, an election, a job, a group or a watch send no request. They
+ * return immutable descriptions, which can be kept and reused. A name has 1 to 512 bytes of UTF-8.
  */
 public interface HoldfastClient extends AutoCloseable {
   /**
@@ -110,6 +110,12 @@ public interface HoldfastClient extends AutoCloseable {
    * is not one snapshot.
    */
   List<LockSummary> list(String prefix) throws InterruptedException;
+
+  /** Returns a watch of one lock. */
+  LockWatch watch(String name);
+
+  /** Returns a watch of all locks whose names start with the prefix, which may be empty. */
+  LockWatch watchPrefix(String prefix);
 
   /**
    * Closes the client, regardless of interrupts. It never hands over a lock under running work.

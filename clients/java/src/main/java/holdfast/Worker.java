@@ -3,11 +3,11 @@ package holdfast;
 import java.util.concurrent.CompletionStage;
 
 /**
- * A candidate, an observer, a scheduler or a partition worker. It runs in the background, and keeps
- * the JVM alive, until it or its client is closed.
+ * A candidate, an observer, a watch, a scheduler or a partition worker. It runs in the background,
+ * and keeps the JVM alive, until it or its client is closed.
  *
- * <p>It outlasts outages, denials and failed work. An error that no retry can fix ends it, and goes
- * to both the log and the error handler.
+ * <p>It outlasts outages, failed work and most denials. An error that no retry can fix ends it, and
+ * goes to both the log and the error handler.
  */
 public interface Worker extends AutoCloseable {
   /**

@@ -14,8 +14,7 @@
  *   <li>All objects except the builder are thread-safe. Each {@code with} method returns a copy.
  *   <li>An invalid argument causes an {@link java.lang.IllegalArgumentException}, and a failed call
  *       a {@link holdfast.HoldfastException}.
- *   <li>Tests may implement the interfaces. Methods that later releases add will have a default
- *       implementation.
+ *   <li>Tests may implement the interfaces. Later releases may add methods to them.
  * </ul>
  */
 @NullMarked

@@ -229,9 +229,11 @@ final class Call {
       return;
     }
 
-    transport.noteAvailability();
-    transport.monitor.noteSuccess(attempt.pool, beganAt);
-    transport.router.prefer(attempt.pool, requireNonNull(firstPool));
+    if (result.isFromNode()) {
+      transport.noteAvailability();
+      transport.monitor.noteSuccess(attempt.pool, beganAt);
+      transport.router.prefer(attempt.pool, requireNonNull(firstPool));
+    }
     switch (result) {
       case Failure rejection -> error = rejection.error();
       case Response received -> accept(received);

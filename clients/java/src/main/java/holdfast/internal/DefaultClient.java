@@ -10,6 +10,7 @@ import holdfast.HoldfastClient;
 import holdfast.HoldfastSession;
 import holdfast.LockDetails;
 import holdfast.LockSummary;
+import holdfast.LockWatch;
 import holdfast.MultiLock;
 import holdfast.PartitionGroup;
 import holdfast.RunOnceJob;
@@ -99,6 +100,16 @@ record DefaultClient(Engine engine) implements HoldfastClient {
   @Override
   public List<LockSummary> list(String prefix) throws InterruptedException {
     return reader().list(prefix);
+  }
+
+  @Override
+  public LockWatch watch(String name) {
+    return new WatchRecipe(engine, new Watcher.Query("lock", Names.checkLock(name)));
+  }
+
+  @Override
+  public LockWatch watchPrefix(String prefix) {
+    return new WatchRecipe(engine, new Watcher.Query("prefix", Names.checkPrefix(prefix)));
   }
 
   @Override

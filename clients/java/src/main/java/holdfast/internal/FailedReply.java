@@ -38,7 +38,8 @@ record FailedReply(HttpReply reply, Request request, Endpoint endpoint) {
       message += "; " + Tls.CLIENT_CERTIFICATE_ADVICE;
     }
     var error = new HoldfastException("bad_answer", message);
-    return new Failure(Kind.UNKNOWN, error, reply.retryAfterMs(60_000));
+    boolean isBlocked = request.mayBeBlocked && status < 500 && status != 408 && status != 429;
+    return new Failure(isBlocked ? Kind.REJECTED : Kind.UNKNOWN, error, reply.retryAfterMs(60_000));
   }
 
   private String pathAdvice() {

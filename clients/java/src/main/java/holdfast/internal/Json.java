@@ -15,6 +15,7 @@ import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -77,6 +78,10 @@ final class Json {
   /** Returns a string as it is, and any other value as JSON text. */
   String text(String name) {
     return has(name) ? toText(fields.get(name)) : "";
+  }
+
+  Optional<String> optionalText(String name) {
+    return has(name) ? Optional.of(text(name)) : Optional.empty();
   }
 
   long number(String name) {

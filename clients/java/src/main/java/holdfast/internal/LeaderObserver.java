@@ -39,9 +39,7 @@ final class LeaderObserver {
   static Optional<Leader> leaderIn(Response response) {
     for (Json holder : response.body().objects("holders")) {
       if (!holder.text("mode").equals("resting")) {
-        Json metadata = holder.object("metadata");
-        Optional<String> value =
-            metadata.has("value") ? Optional.of(metadata.text("value")) : Optional.empty();
+        Optional<String> value = holder.object("metadata").optionalText("value");
         return Optional.of(new Holder(holder.number("token"), holder.text("owner"), value));
       }
     }
@@ -93,12 +91,7 @@ final class LeaderObserver {
     boolean hasChanged = lastRead == null || !current.equals(leaderIn(lastRead));
     lastRead = response;
     if (hasChanged) {
-      try {
-        listener.accept(current);
-      } catch (Throwable e) {
-        supervisor.report(new HoldfastException("work_failed", "the listener threw " + e, e));
-      }
-      Thread.interrupted(); // The listener may have left its thread interrupted.
+      supervisor.callListener(listener, current);
     }
     return response;
   }

@@ -112,14 +112,7 @@ final class LockReader {
   private static List<Holder> holdersIn(Json page) {
     return page.objects("holders").stream()
         .filter(holder -> !holder.text("mode").equals("resting"))
-        .<Holder>map(holder ->
-            new ListedHolder(
-                holder.number("token"),
-                holder.number("sequence"),
-                sessionOf(holder),
-                holder.text("owner"),
-                holder.text("mode"),
-                holder.object("metadata").toMap()))
+        .map(LockReader::toHolder)
         .toList();
   }
 
@@ -127,16 +120,25 @@ final class LockReader {
   private static List<Contender> stillWaiting(List<Json> waiters, Set<Long> granted) {
     return waiters.stream()
         .filter(waiter -> !granted.contains(waiter.number("sequence")))
-        .<Contender>map(waiter ->
-            new ListedWaiter(
-                waiter.number("sequence"),
-                sessionOf(waiter),
-                waiter.text("owner"),
-                waiter.text("mode")))
+        .map(LockReader::toWaiter)
         .toList();
   }
 
-  private static Optional<String> sessionOf(Json contender) {
-    return contender.has("session") ? Optional.of(contender.text("session")) : Optional.empty();
+  static Holder toHolder(Json holder) {
+    return new ListedHolder(
+        holder.number("token"),
+        holder.number("sequence"),
+        holder.optionalText("session"),
+        holder.text("owner"),
+        holder.text("mode"),
+        holder.object("metadata").toMap());
+  }
+
+  static Contender toWaiter(Json waiter) {
+    return new ListedWaiter(
+        waiter.number("sequence"),
+        waiter.optionalText("session"),
+        waiter.text("owner"),
+        waiter.text("mode"));
   }
 }

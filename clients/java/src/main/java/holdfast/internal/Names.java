@@ -19,6 +19,10 @@ final class Names {
     return check("name", name, 512);
   }
 
+  static String checkPrefix(String prefix) {
+    return prefix.isEmpty() ? prefix : check("prefix", prefix, 512);
+  }
+
   static String check(String kind, String name, int bytesMax) {
     // An unpaired surrogate would be sent as "?", which names something else.
     if (name.isEmpty()

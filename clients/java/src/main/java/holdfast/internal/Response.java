@@ -15,4 +15,9 @@ record Response(Json body, boolean isQueued, String cluster, long sentAt, Pool p
   long timeOf(String field) {
     return sentAt + body.number(field);
   }
+
+  @Override
+  public boolean isFromNode() {
+    return true;
+  }
 }

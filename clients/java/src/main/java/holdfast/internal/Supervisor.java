@@ -23,7 +23,7 @@ final class Supervisor implements Worker {
 
   /** Decides when closing the client stops a worker. */
   enum Kind {
-    /** It continues during a drain, because a run may depend on it. */
+    /** An observer or a watch continues during a drain, because a run may depend on it. */
     OBSERVER,
     /** A candidate or a partition worker stops at once. */
     HOLDER,
@@ -260,6 +260,16 @@ final class Supervisor implements Worker {
     } catch (Throwable e) {
       engine.log.error("the error handler of " + description + " failed on " + error, e);
     }
+  }
+
+  /** Calls the listener of an observer or a watch in this thread, and reports its failure. */
+  <T> void callListener(Consumer<? super T> listener, T item) {
+    try {
+      listener.accept(item);
+    } catch (Throwable e) {
+      report(new HoldfastException("work_failed", "the listener threw " + e, e));
+    }
+    Thread.interrupted(); // The listener may have left its thread interrupted.
   }
 
   void warn(String message) {

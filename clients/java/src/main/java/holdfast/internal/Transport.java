@@ -80,6 +80,13 @@ final class Transport {
     return call;
   }
 
+  /** Makes a cheap call if no response has listed the members for a while. */
+  void refreshMembersIfDue() {
+    if (router.claimRefresh()) {
+      send(Request.readiness(), Router.REFRESH_INTERVAL_MS);
+    }
+  }
+
   /** Makes all attempts at an endpoint late, because its node is no longer the leader. */
   void hedgeCallsAt(Pool pool) {
     for (Lane lane : lanes.values()) {

@@ -10,7 +10,7 @@
  *   <li>Recipes: Candidate, DefaultClient, DefaultSession, ElectionRecipe, Handles, JobRecipe,
  *       LazyResults, LeaderObserver, LockFactory, LockReader, LockRecipe, LockingRecipe,
  *       MultiLockRecipe, PartitionRecipe, PartitionSession, PartitionWorker, Recipe, RunAttempt,
- *       ScheduleRecipe, Scheduler, Supervisor
+ *       ScheduleRecipe, Scheduler, Supervisor, WatchEvents, WatchRecipe, Watcher
  *   <li>Leases: Acquisition, Engine, Execution, ExitWatcher, GrantedLock, Holding, Lease,
  *       LeaseSignal, LockKeeper, Mode, Options, QueueListenerCall, ReentryDetector, RenewalHints,
  *       Renewer, RunOutcome, RunningWork, ScheduleRegistry, SessionKeeper, Shutdown, TakenLocks,
