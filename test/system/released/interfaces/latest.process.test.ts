@@ -33,7 +33,7 @@ t.test(`the Go client keeps the interface of ${latestRelease.version}`, { timeou
 t.test(`the Java client keeps the interface of ${latestRelease.version}`, { timeout }, async (t) => {
   const { older } = versionsOf(t, 'clients/java')
   // The default implementations of these methods only threw an exception.
-  const deliberate = [
+  const nowAbstract = [
     'DistributedLock.withMetadata(java.util.Map)',
     'DistributedLock.withQueueListener(java.util.function.Consumer)',
     'DistributedSemaphore.withMetadata(java.util.Map)',
@@ -45,5 +45,13 @@ t.test(`the Java client keeps the interface of ${latestRelease.version}`, { time
     'MultiLock.withMetadata(java.util.Map)',
     'MultiLock.withQueueListener(java.util.function.Consumer)',
   ].map((method) => `holdfast.${method}:METHOD_NOW_ABSTRACT`)
-  t.strictSame(await javaBreaks({ older: await buildJar(older), newer: jar }), deliberate)
+  // An interface can gain methods, which only a handwritten stub must implement.
+  const added = [
+    'HoldfastClient.isReachable()',
+    'HoldfastClient.watch(java.lang.String)',
+    'HoldfastClient.watchPrefix(java.lang.String)',
+    'HoldfastClient$Builder.listener(java.util.function.Consumer)',
+  ].map((method) => `holdfast.${method}:METHOD_ADDED_TO_INTERFACE`)
+  const changes = await javaBreaks({ older: await buildJar(older), newer: jar })
+  t.strictSame(changes.toSorted(), [...nowAbstract, ...added].toSorted())
 })

@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 
@@ -116,6 +117,13 @@ public interface HoldfastClient extends AutoCloseable {
 
   /** Returns a watch of all locks whose names start with the prefix, which may be empty. */
   LockWatch watchPrefix(String prefix);
+
+  /**
+   * Returns whether a node of the cluster is ready, for a readiness probe. It asks the nodes for at
+   * most three seconds, but returns false at once during a known outage, or if the client is
+   * closed. It does not check the key.
+   */
+  boolean isReachable() throws InterruptedException;
 
   /**
    * Closes the client, regardless of interrupts. It never hands over a lock under running work.
@@ -234,6 +242,14 @@ public interface HoldfastClient extends AutoCloseable {
      * It limits neither the wait for a lock nor the wait for work. The default is 15 seconds.
      */
     Builder timeout(Duration timeout);
+
+    /**
+     * Reports grants, releases, losses, late renewals and outages, for example to metrics. The
+     * listener gets one event at a time and in order, in a background thread, so it cannot harm a
+     * lease. Its exceptions are logged. If it falls 10,000 events behind, newer ones are dropped
+     * with a warning.
+     */
+    Builder listener(Consumer<? super ClientEvent> listener);
 
     /**
      * Sets whether the client prefers the leader, which saves a network hop. The default is true.

@@ -38,6 +38,7 @@ final class Acquisition {
   private final Json body;
   private final Cancellation waiting;
   private final long maxWaitMs;
+  private final long beganAt;
   private final long waitUntil;
 
   /** Whether the current request may be queued, granted or in flight. */
@@ -59,7 +60,8 @@ final class Acquisition {
     session = options.session();
     body = fields.copy().put("owner", engine.owner);
     maxWaitMs = options.get(Option.MAX_WAIT, Waits.FOREVER_MS);
-    waitUntil = engine.clock.now() + maxWaitMs;
+    beganAt = engine.clock.now();
+    waitUntil = beganAt + maxWaitMs;
   }
 
   /**
@@ -99,9 +101,9 @@ final class Acquisition {
   /** Returns null if the grant has arrived too late. */
   private @Nullable Holding hold(List<GrantedLock> locks, Cancellation working) {
     waiting.throwIfCanceled();
-    boolean isUsable =
-        locks.stream().allMatch(lock -> engine.clock.now() < lock.validity().stopAt());
-    return isUsable ? new Holding(engine, locks, options, working) : null;
+    long now = engine.clock.now();
+    boolean isUsable = locks.stream().allMatch(lock -> now < lock.validity().stopAt());
+    return isUsable ? new Holding(engine, locks, options, working, now - beganAt) : null;
   }
 
   /** Returns null if the grant has ended before its work could start. */

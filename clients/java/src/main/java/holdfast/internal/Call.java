@@ -37,9 +37,6 @@ final class Call {
    */
   private static final long GRACE_MS = 10_000;
 
-  /** A leader election takes about a second, and is not worth a warning. */
-  private static final long OUTAGE_MS = 3000;
-
   /** How much longer than a rejected renewal the other calls pause. */
   private static final long HEAD_START_MS = 500;
 
@@ -68,6 +65,7 @@ final class Call {
   private @Nullable Attempt current;
   private long beganAt;
   private long patienceMs;
+  private long failingSince = Long.MAX_VALUE;
   private int rounds;
   private boolean isProbing;
   private boolean hasRotatedKey;
@@ -230,7 +228,6 @@ final class Call {
     }
 
     if (result.isFromNode()) {
-      transport.noteAvailability();
       transport.monitor.noteSuccess(attempt.pool, beganAt);
       transport.router.prefer(attempt.pool, requireNonNull(firstPool));
     }
@@ -270,9 +267,10 @@ final class Call {
       failures.record(attempt.pool, failure);
       transport.lastFailure = failure.error().getMessage();
       failures.finalError(transport.router.size()).ifPresent(this::fail);
-      if (transport.clock.now() - beganAt > OUTAGE_MS + attempt.pollMs()) {
-        transport.warnOfOutage(failures::toString);
-      }
+    }
+    if (failure.kind() != Kind.STALE && failure.kind() != Kind.DENIED) {
+      failingSince = Math.min(failingSince, transport.clock.now() - attempt.overdueMs());
+      transport.monitor.reachability.noteFailure(failingSince, failures::toString);
     }
     if (attempt == current) {
       attemptAfter(failure.kind() == Kind.STALE ? 0 : advanceRound(attempt, failure));

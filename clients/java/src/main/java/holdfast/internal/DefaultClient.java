@@ -113,6 +113,11 @@ record DefaultClient(Engine engine) implements HoldfastClient {
   }
 
   @Override
+  public boolean isReachable() throws InterruptedException {
+    return engine.transport.monitor.reachability.ask(engine.closing);
+  }
+
+  @Override
   public void close() {
     engine.shutdown.close();
   }

@@ -13,6 +13,7 @@ final class Engine {
   final Threads threads;
   final EventLoop loop;
   final Log log;
+  final ListenerQueue events;
   final RenewalHints hints;
   final Transport transport;
   final ReentryDetector reentries;
@@ -54,10 +55,11 @@ final class Engine {
     threads = new Threads(clock);
     loop = threads.loop();
     log = new Log(threads);
+    events = new ListenerQueue(settings.listener, threads, log);
     reentries = new ReentryDetector(clock, log);
     hints = new RenewalHints(clock, loop);
     try {
-      transport = new Transport(settings, clock, threads, log, hints);
+      transport = new Transport(settings, clock, threads, log, events, hints);
     } catch (RuntimeException invalid) {
       threads.close();
       throw invalid;

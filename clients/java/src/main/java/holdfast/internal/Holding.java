@@ -19,11 +19,18 @@ final class Holding {
   final List<LockKeeper> keepers;
   final LeaseSignal signal;
 
+  private final long waitedMs;
   private final AtomicBoolean isClosed = new AtomicBoolean();
   private volatile boolean isAbandoned;
 
-  Holding(Engine engine, List<GrantedLock> locks, Options options, Cancellation working) {
+  Holding(
+      Engine engine,
+      List<GrantedLock> locks,
+      Options options,
+      Cancellation working,
+      long waitedMs) {
     this.engine = engine;
+    this.waitedMs = waitedMs;
     try {
       keepers =
           locks.stream()
@@ -43,8 +50,16 @@ final class Holding {
     return keepers.getFirst();
   }
 
+  /** Tells the listener that the application is about to get the locks. */
+  void reportGrant() {
+    for (LockKeeper keeper : keepers) {
+      keeper.reportGrant(waitedMs);
+    }
+  }
+
   /** Calls the work, and then releases the locks. */
   <T extends @Nullable Object> WorkResult<T> run(Callable<T> work) {
+    reportGrant();
     WorkResult<T> result = Execution.run(signal, this, work);
     return result.afterRelease(release(RunOutcome.NONE));
   }
@@ -100,6 +115,7 @@ final class Holding {
               "no node has confirmed the release of lock \"%s\", and the client keeps trying"
                   .formatted(first().lock.name()));
       engine.log.warn(failure.getMessage());
+      keepers.forEach(keeper -> keeper.report.endWithLease());
     }
     for (var release : releases) {
       failure = release.getNow(Optional.empty()).orElse(failure);

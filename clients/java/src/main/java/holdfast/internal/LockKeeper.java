@@ -15,6 +15,7 @@ final class LockKeeper implements Renewer.Subject {
 
   final GrantedLock lock;
   final Lease lease;
+  final GrantReport report;
 
   private final Engine engine;
   private final @Nullable SessionKeeper session;
@@ -50,10 +51,20 @@ final class LockKeeper implements Renewer.Subject {
       activity = Registration.NONE;
       sessionCall = session.calls.enter();
       sessionUser = session.users.enter();
+    }
+    report = new GrantReport(engine, lock, lease);
+    if (session != null) {
       sessionEntry = session.add(this);
     }
     lease.onLoss(this::noteLoss);
     lease.end.closeOnCancel(engine.reentries.register(lock));
+  }
+
+  void reportGrant(long waitedMs) {
+    report.begin(waitedMs);
+    if (session == null) {
+      LateRenewalTimer.startForLock(engine, lease);
+    }
   }
 
   private void noteLoss(Loss loss) {
@@ -106,6 +117,12 @@ final class LockKeeper implements Renewer.Subject {
     sessionUser.close();
   }
 
+  /** Closing the session releases the lock. */
+  void endWithSession() {
+    lease.finish();
+    report.endWithLease();
+  }
+
   /** Ends the waits of the client and the session for this lock, which stays renewed. */
   void detach() {
     if (session != null) {
@@ -124,17 +141,24 @@ final class LockKeeper implements Renewer.Subject {
     try (activity) {
       Loss loss = lease.finish();
       if (loss == null && hasEndedWithSession()) {
+        report.endWithLease();
         return CompletableFuture.completedFuture(Optional.empty());
       }
       if (loss == null) {
         Call call = sendRelease(outcome);
-        return call.done().thenApply(_ -> interpret(call, outcome));
+        return call.done().thenApply(_ -> reportEnd(interpret(call, outcome)));
       }
+      report.endWithLease();
       if (mayBlockOthers(loss)) {
         sendRelease(outcome.isOfRun() ? RunOutcome.failed(loss.toException()) : outcome);
       }
       return CompletableFuture.completedFuture(Optional.of(loss.toException()));
     }
+  }
+
+  private Optional<HoldfastException> reportEnd(Optional<HoldfastException> failure) {
+    report.end(failure.orElse(null) instanceof LockLostException lost ? lost : null);
+    return failure;
   }
 
   /** A revoked grant lasts until its deadline, and leases do not run during an outage. */

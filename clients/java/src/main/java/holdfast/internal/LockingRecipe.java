@@ -90,6 +90,7 @@ abstract class LockingRecipe<S, G, H> extends Recipe<S> {
   /** Creates everything that the caller gets, because even the {@code Optional} needs memory. */
   private Optional<H> handOver(Holding holding) {
     try {
+      holding.reportGrant();
       holding.keepers.forEach(LockKeeper::handOver);
       return Optional.of(toHeld(holding));
     } catch (RuntimeException | Error e) {

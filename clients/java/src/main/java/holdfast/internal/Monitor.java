@@ -9,9 +9,9 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads the notices of one node while the client holds or waits. A notice says that a lease should
- * be renewed, or that the leader has changed. The node is not the one that the client calls,
- * because a frozen leader cannot report its own replacement.
+ * Reads the notices of one node while the client holds, waits or has a listener. A notice says that
+ * a lease should be renewed, or that the leader has changed. The node is not the one that the
+ * client calls, because a frozen leader cannot report its own replacement.
  *
  * <p>A notice is only advice. It starts a renewal or a hedge early, but never ends a lease or a
  * call. Without the stream, the usual timeouts apply, so its failures are not reported.
@@ -48,11 +48,14 @@ final class Monitor implements NoticeStream.Handler {
   /** A wait or a lease, with the leader that was known when it began. */
   private record User(long since, String leader) {}
 
+  final Reachability reachability;
+
   private final Transport transport;
   private final Router router;
   private final Clock clock;
   private final EventLoop loop;
   private final Leases leases;
+  private final boolean hasListener;
   private final ConcurrentSkipListMap<Long, User> users = new ConcurrentSkipListMap<>();
   private final AtomicLong sequence = new AtomicLong();
 
@@ -71,12 +74,14 @@ final class Monitor implements NoticeStream.Handler {
   /** The address with which the next notice of a leader is compared, or empty. */
   private String leader = "";
 
-  Monitor(Transport transport, Leases leases) {
+  Monitor(Transport transport, Log log, ListenerQueue events, Leases leases) {
     this.transport = transport;
     this.leases = leases;
     router = transport.router;
     clock = transport.clock;
     loop = transport.threads.loop();
+    hasListener = events.hasListener();
+    reachability = new Reachability(transport, log, events);
   }
 
   /** Runs the monitor until the cancellation fires, which must happen on the event loop. */
@@ -104,6 +109,7 @@ final class Monitor implements NoticeStream.Handler {
 
   /** Follows every call that a node has completed. */
   void noteSuccess(Pool pool, long beganAt) {
+    noteReachable();
     if (stream != null && pool != stream.pool && beganAt - CUT_OFF_AFTER_MS >= leaderlessSince) {
       onEnd(/* isRejection= */ false);
     }
@@ -154,12 +160,29 @@ final class Monitor implements NoticeStream.Handler {
       }
       neededUntil = now + DISCONNECT_AFTER_MS;
     }
+    if (hasListener) {
+      neededUntil = now + DISCONNECT_AFTER_MS;
+      transport.refreshMembersIfDue();
+    }
+
+    if (leader.isEmpty()) {
+      leader = router.leader();
+    }
 
     if (now >= neededUntil || isDueToMove(now)) {
       disconnect();
     }
     if (now < neededUntil && !hasStream() && now >= connectAt) {
       connect();
+    }
+    reachability.review(openedAt != NEVER && leaderlessSince == NEVER);
+  }
+
+  /** The end of an outage has probably removed the reason why the stream has failed. */
+  private void noteReachable() {
+    if (reachability.noteSuccess()) {
+      connectAt = Math.min(connectAt, clock.now() + randomMs(BACKOFF_MIN_MS / 4, BACKOFF_MIN_MS));
+      backoffMs = BACKOFF_MIN_MS;
     }
   }
 
@@ -173,9 +196,6 @@ final class Monitor implements NoticeStream.Handler {
   }
 
   private void connect() {
-    if (leader.isEmpty()) {
-      leader = router.leader();
-    }
     Set<Pool> avoided = new HashSet<>(failed);
     avoided.add(router.preferred());
     if (router.pickForStream(avoided).isEmpty()) {
@@ -207,6 +227,7 @@ final class Monitor implements NoticeStream.Handler {
       return;
     }
     leaderlessSince = NEVER;
+    noteReachable();
     if (!leader.isEmpty() && !leader.equals(address)) {
       leaveFormerLeader(address);
     }

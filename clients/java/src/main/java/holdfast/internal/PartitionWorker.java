@@ -41,6 +41,7 @@ final class PartitionWorker {
     final String partition;
     final GrantedLock lock;
     final Lease lease;
+    final GrantReport report;
     final CompletableFuture<Void> returned = new CompletableFuture<>();
 
     /** A revoked grant lasts until its deadline, so that the work has time to stop. */
@@ -48,10 +49,11 @@ final class PartitionWorker {
 
     private volatile long lostAt = Long.MAX_VALUE;
 
-    Claim(String partition, GrantedLock lock, Lease lease) {
+    Claim(Engine engine, String partition, GrantedLock lock, Lease lease) {
       this.partition = partition;
       this.lock = lock;
       this.lease = lease;
+      report = new GrantReport(engine, lock, lease);
     }
 
     private boolean isHung(long now) {
@@ -134,6 +136,7 @@ final class PartitionWorker {
   void start(Claim claim) {
     claims.put(claim.partition, claim);
     claim.lease.onLoss(_ -> claim.lostAt = engine.clock.now());
+    claim.report.begin(/* waitedMs= */ 0);
     runWork(claim);
   }
 
@@ -147,6 +150,7 @@ final class PartitionWorker {
       return;
     }
     claim.lease.finish();
+    claim.report.endWithLease();
     claims.remove(claim.partition, claim);
     claim.returned.complete(null);
     supervisor.wake();

@@ -48,6 +48,7 @@ final class RunAttempt extends Handles.OfGrant implements ScheduledRun {
   }
 
   private Report execute(Work<? super ScheduledRun, ?> work, boolean isScheduled) {
+    holding.reportGrant();
     WorkResult<?> result = Execution.run(holding.signal, holding, Execution.bind(work, this));
     RunOutcome outcome = outcomeOf(result, isScheduled);
     HoldfastException releaseFailure = holding.release(outcome);

@@ -105,6 +105,7 @@ final class SessionKeeper implements Renewer.Subject {
     engine.shutdown.addSession(lease);
     Renewer renewer = Renewer.start(engine, lease, this);
     engine.hints.addSession(id, lease, renewer::renewEarly);
+    LateRenewalTimer.startForSession(engine, lease, id);
     return this;
   }
 
@@ -280,7 +281,7 @@ final class SessionKeeper implements Renewer.Subject {
       return;
     }
     try (activity) {
-      locks.values().forEach(keeper -> keeper.lease.finish());
+      locks.values().forEach(LockKeeper::endWithSession);
       Loss loss = lease.finish();
       // An unknown cluster may have been rebuilt, and the ID may now belong to another session.
       if (loss != null && cluster.isEmpty()) {

@@ -88,6 +88,7 @@ final class Shutdown {
       terminate();
     } else {
       // The JVM is about to halt. Until then, the client renews what is still held.
+      engine.events.flush();
       engine.log.flush();
     }
     closed.complete(hasReleasedAll);
@@ -96,6 +97,7 @@ final class Shutdown {
   private void terminate() {
     engine.terminated.cancel(StopReason.CLOSED);
     engine.transport.close();
+    engine.events.flush();
     engine.log.flush();
     engine.threads.close();
   }

@@ -9,12 +9,9 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.function.Supplier;
 
 /** Sends calls to the cluster, and has the state that they share. */
 final class Transport {
-  private static final long WARNING_INTERVAL_MS = 30_000;
-
   final Clock clock;
   final Threads threads;
   final Router router;
@@ -26,20 +23,22 @@ final class Transport {
   /** The latest failure of any call, which explains a call that never got its turn. */
   String lastFailure = "no response in time";
 
-  private final Log log;
   private final Credential<String> key;
   private final Credential<Map<String, String>> extraHeaders;
   private final Map<Priority, Lane> lanes = new EnumMap<>(Priority.class);
   private final AtomicInteger leases = new AtomicInteger();
   private final AtomicLong sequence = new AtomicLong();
   private final Cancellation closed = new Cancellation();
-  private long nextWarningAt;
-  private boolean hasReportedOutage;
 
-  Transport(Settings settings, Clock clock, Threads threads, Log log, Monitor.Leases hinted) {
+  Transport(
+      Settings settings,
+      Clock clock,
+      Threads threads,
+      Log log,
+      ListenerQueue events,
+      Monitor.Leases hinted) {
     this.clock = clock;
     this.threads = threads;
-    this.log = log;
     key = settings.accessKey(threads, log);
     boolean hasKey = !key.equals(AccessKey.NONE);
     extraHeaders = settings.extraHeaders(hasKey, log);
@@ -61,7 +60,7 @@ final class Transport {
     responseTimes = new ResponseTimes(clock);
     releaseThrottle = new Throttle(clock, threads.loop());
     ordinaryThrottle = new Throttle(clock, threads.loop());
-    monitor = new Monitor(this, hinted);
+    monitor = new Monitor(this, log, events, hinted);
     monitor.start(closed);
   }
 
@@ -145,22 +144,6 @@ final class Transport {
       headers.put("Authorization", "Bearer " + bearer);
     }
     return headers;
-  }
-
-  void warnOfOutage(Supplier<String> causes) {
-    if (clock.now() >= nextWarningAt) {
-      nextWarningAt = clock.now() + WARNING_INTERVAL_MS;
-      log.warn("the cluster is unavailable, and the client keeps trying: " + causes.get());
-      hasReportedOutage = true;
-    }
-  }
-
-  /** Follows every definite response, also that to a renewal or to the poll of a waiter. */
-  void noteAvailability() {
-    if (hasReportedOutage) {
-      hasReportedOutage = false;
-      log.info("the cluster is available again");
-    }
   }
 
   void close() {

@@ -11,18 +11,18 @@
  *       LazyResults, LeaderObserver, LockFactory, LockReader, LockRecipe, LockingRecipe,
  *       MultiLockRecipe, PartitionRecipe, PartitionSession, PartitionWorker, Recipe, RunAttempt,
  *       ScheduleRecipe, Scheduler, Supervisor, WatchEvents, WatchRecipe, Watcher
- *   <li>Leases: Acquisition, Engine, Execution, ExitWatcher, GrantedLock, Holding, Lease,
- *       LeaseSignal, LockKeeper, Mode, Options, QueueListenerCall, ReentryDetector, RenewalHints,
- *       Renewer, RunOutcome, RunningWork, ScheduleRegistry, SessionKeeper, Shutdown, TakenLocks,
- *       Validity, WorkResult
+ *   <li>Leases: Acquisition, Engine, Execution, ExitWatcher, GrantReport, GrantedLock, Holding,
+ *       LateRenewalTimer, Lease, LeaseSignal, LockKeeper, Mode, Options, QueueListenerCall,
+ *       ReentryDetector, RenewalHints, Renewer, RunOutcome, RunningWork, ScheduleRegistry,
+ *       SessionKeeper, Shutdown, TakenLocks, Validity, WorkResult
  *   <li>Calls: Attempt, AttemptResult, Call, EventParser, FailedReply, Failures, Lane, Monitor,
- *       NoticeStream, RejectionException, Request, Response, ResponseTimes, Router,
+ *       NoticeStream, Reachability, RejectionException, Request, Response, ResponseTimes, Router,
  *       StreamException, StreamReader, Throttle, Transport
  *   <li>Connections: Connection, Dialer, HttpReply, Pool, Resolver, ResponseTooLargeException
  *   <li>Settings: AccessKey, Certificates, ClientCertificate, Credential, Der, Endpoint,
  *       ExtraHeaders, Names, Option, PrivateKeys, Reloader, SettingFile, Settings, SuppliedKey, Tls
- *   <li>Base: Activities, Backoff, Cancellation, Causes, Clock, EventLoop, Json, Log, Mailbox,
- *       Printable, Priority, Registration, StopReason, Threads, Waits
+ *   <li>Base: Activities, Backoff, Cancellation, Causes, Clock, EventLoop, Json, ListenerQueue,
+ *       Log, Mailbox, Printable, Priority, Registration, StopReason, Threads, Waits
  * </ol>
  *
  * <p>Gson parses JSON, and HttpCore reads and writes HTTP messages. Only {@code Json} and {@code

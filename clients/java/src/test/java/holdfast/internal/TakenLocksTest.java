@@ -46,7 +46,7 @@ class TakenLocksTest {
     var lock =
         new GrantedLock(
             "lock " + token, token, Mode.EXCLUSIVE, renewal(), session.lease.validity());
-    return new Holding(session.engine, List.of(lock), Options.in(session), session.signal.stop)
+    return new Holding(session.engine, List.of(lock), Options.in(session), session.signal.stop, 0)
         .signal;
   }
 
