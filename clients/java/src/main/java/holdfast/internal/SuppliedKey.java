@@ -5,6 +5,7 @@ import static java.util.concurrent.TimeUnit.NANOSECONDS;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -26,8 +27,8 @@ final class SuppliedKey implements Credential<String> {
   private final Threads threads;
   private final Log log;
   private final AtomicBoolean hasWarned = new AtomicBoolean();
+  private final AtomicReference<@Nullable Fetch> latest = new AtomicReference<>();
   private volatile String key = "";
-  private @Nullable Fetch latest;
 
   SuppliedKey(Supplier<String> supplier, Threads threads, Log log) {
     this.supplier = supplier;
@@ -58,12 +59,34 @@ final class SuppliedKey implements Credential<String> {
     return hasReturned ? Optional.of(key) : Optional.empty();
   }
 
-  private synchronized Fetch joinOrStart() {
-    if (latest == null || latest.done().isDone() || latest.ageMs() > HUNG_AFTER_MS) {
-      latest =
-          new Fetch(CompletableFuture.runAsync(this::fetch, threads::callBack), System.nanoTime());
+  /** Takes no lock, for which a renewal could wait behind a virtual thread without a carrier. */
+  private Fetch joinOrStart() {
+    while (true) {
+      Fetch running = latest.get();
+      if (running != null && !running.done().isDone() && running.ageMs() <= HUNG_AFTER_MS) {
+        return running;
+      }
+      var started = new Fetch(new CompletableFuture<>(), System.nanoTime());
+      if (latest.compareAndSet(running, started)) {
+        start(started);
+        return started;
+      }
     }
-    return latest;
+  }
+
+  private void start(Fetch fetch) {
+    try {
+      threads.callBack(() -> {
+        try {
+          fetch();
+        } finally {
+          fetch.done().complete(null);
+        }
+      });
+    } catch (OutOfMemoryError e) {
+      latest.compareAndSet(fetch, null); // Otherwise the requests would wait for it.
+      throw e;
+    }
   }
 
   private void fetch() {

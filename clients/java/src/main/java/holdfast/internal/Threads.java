@@ -14,7 +14,7 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** All threads of a client. It shares none with the application or with another client. */
+/** All threads of a client. It shares no platform thread with the application or another client. */
 final class Threads {
   private static final long JOIN_TIMEOUT_MS = 1000;
   private static final long IDLE_TIMEOUT_MS = 60_000;
@@ -43,11 +43,16 @@ final class Threads {
   }
 
   /**
-   * Returns the pool for network I/O. Renewals have their own, in case the process runs out of
-   * threads.
+   * Returns the platform threads for network I/O. Renewals have their own, in case the process runs
+   * out of threads.
    */
   Executor executorFor(Priority priority) {
     return priority == Priority.RENEWAL ? renewals : requests;
+  }
+
+  /** Runs the I/O of a virtual caller. The task must end when its connection is closed. */
+  void startVirtual(Runnable task) {
+    Thread.ofVirtual().name("holdfast-request").inheritInheritableThreadLocals(false).start(task);
   }
 
   /** Runs code of the application, which may block. */

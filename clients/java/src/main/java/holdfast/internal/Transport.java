@@ -1,7 +1,7 @@
 package holdfast.internal;
 
 import java.io.IOException;
-import java.util.EnumMap;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -12,6 +12,9 @@ import java.util.concurrent.atomic.AtomicLong;
 
 /** Sends calls to the cluster, and has the state that they share. */
 final class Transport {
+  /** Virtual threads without a carrier must not fill the lanes of platform threads. */
+  private record LaneKey(Priority priority, boolean isVirtual) {}
+
   final Clock clock;
   final Threads threads;
   final Router router;
@@ -25,7 +28,7 @@ final class Transport {
 
   private final Credential<String> key;
   private final Credential<Map<String, String>> extraHeaders;
-  private final Map<Priority, Lane> lanes = new EnumMap<>(Priority.class);
+  private final Map<LaneKey, Lane> lanes = new HashMap<>();
   private final AtomicInteger leases = new AtomicInteger();
   private final AtomicLong sequence = new AtomicLong();
   private final Cancellation closed = new Cancellation();
@@ -73,10 +76,15 @@ final class Transport {
           if (closed.isCanceled()) {
             call.fail(StopReason.CLOSED.toException());
           } else {
-            call.enqueue(lanes.computeIfAbsent(request.priority, Lane::new));
+            call.enqueue(laneFor(request));
           }
         });
     return call;
+  }
+
+  private Lane laneFor(Request request) {
+    var key = new LaneKey(request.priority, request.isVirtual());
+    return lanes.computeIfAbsent(key, _ -> new Lane(request.priority));
   }
 
   /** Makes a cheap call if no response has listed the members for a while. */
