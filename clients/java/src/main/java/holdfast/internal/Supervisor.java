@@ -3,6 +3,7 @@ package holdfast.internal;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import holdfast.HoldfastException;
+import holdfast.SessionLostException;
 import holdfast.Worker;
 import java.util.List;
 import java.util.Set;
@@ -215,8 +216,13 @@ final class Supervisor implements Worker {
             : new HoldfastException("internal", description + " failed", cause);
     if (!(stopping.isCanceled() && error.code().equals("closed"))) {
       fatalError = error;
-      // Most applications never await a worker, and would continue without it.
-      engine.log.error(description + " has ended with an error, and runs no more work", error);
+      if (error instanceof SessionLostException) {
+        // The session has warned of its loss, after which programs usually open another.
+        engine.log.info(description + " has ended with its session");
+      } else {
+        // Most applications never await a worker, and would continue without it.
+        engine.log.error(description + " has ended with an error, and runs no more work", error);
+      }
       if (errorHandler != null) {
         report(error);
       }

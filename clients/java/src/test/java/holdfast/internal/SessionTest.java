@@ -234,6 +234,17 @@ class SessionTest extends NodeFixture {
   }
 
   @Test
+  void candidateThatEndsWithItsSessionLogsNoError() throws Exception {
+    try (var log = new LogCapture()) {
+      Worker candidate = session.election(name).start(Grant::awaitStop);
+      keeper.lease.lose("", "the test has ended it");
+      assertThrows(SessionLostException.class, candidate::await);
+      TestNode.until(() -> log.count("has ended with") > 0);
+      assertEquals(0, log.count("with an error"));
+    }
+  }
+
+  @Test
   void revokedSessionTellsItsHolders() throws Exception {
     HeldLock lock = session.mutex(name).acquire();
     node.revokeSession(session.id());
