@@ -47,15 +47,25 @@ final class ConformanceAdapter {
                     "sessions",
                     "sequence",
                     "inspect",
-                    "notices")));
+                    "notices",
+                    "tryLock",
+                    "withLocks",
+                    "observe",
+                    "watch",
+                    "listener")));
     var adapter = new ConformanceAdapter();
     var input = new BufferedReader(new InputStreamReader(System.in, UTF_8));
     input.lines().map(Json::parse).forEach(adapter::obey);
     System.exit(0);
   }
 
-  static void write(Json line) {
+  private static void write(Json line) {
     OUTPUT.println(line);
+  }
+
+  /** Writes a report of the cell that a command has started. */
+  static void write(Json start, String kind, Json fields) {
+    write(fields.put("cell", start.text("cell")).put("report", kind));
   }
 
   private void obey(Json command) {
@@ -110,6 +120,9 @@ final class ConformanceAdapter {
     settings.wallClock = () -> System.currentTimeMillis() + clockShiftMs.get();
     if (start.has("timeoutMs")) {
       settings.timeout(Duration.ofMillis(start.number("timeoutMs")));
+    }
+    if (start.text("recipe").equals("listen")) {
+      settings.listener(event -> write(start, "heard", ConformanceEvents.describe(event)));
     }
     if (start.has("endpoints")) {
       settings.endpoints(start.texts("endpoints"));

@@ -9,10 +9,13 @@ import holdfast.HeldLock;
 import holdfast.HoldfastClient;
 import holdfast.HoldfastException;
 import holdfast.HoldfastSession;
+import holdfast.Leader;
 import holdfast.LockDetails;
 import holdfast.LockLostException;
 import holdfast.LockSummary;
 import holdfast.LockSummary.Contender;
+import holdfast.LockWatch;
+import holdfast.MultiGrant;
 import holdfast.Partition;
 import holdfast.PartitionGroup;
 import holdfast.QueuePosition;
@@ -26,6 +29,7 @@ import java.time.Duration;
 import java.time.ZoneId;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
@@ -63,10 +67,20 @@ final class ConformanceCell {
   }
 
   void run() {
+    if (isListener()) {
+      report("listening", new Json());
+      return;
+    }
     try {
       switch (start.text("recipe")) {
         case "acquire" -> holdManually();
         case "withLock" -> lock().runLocked(this::work);
+        case "tryLock" -> tryLock();
+        case "withLocks" ->
+            client.multiLock(start.texts("locks")).withTtl(ttl).runLocked(this::workUnderAll);
+        case "observe" -> await(client.election(name).observe(this::reportLeader));
+        case "watch" ->
+            await(watch().start(event -> report("event", ConformanceEvents.describe(event))));
         case "once" ->
             time(client.job(name).withTtl(ttl), "maxHoldMs", RunOnceJob::withMaxHold)
                 .runOnce("only", this::work);
@@ -93,10 +107,45 @@ final class ConformanceCell {
       case "close" -> new Thread(() -> closeClient(command)).start();
       case "closeSession" -> new Thread(this::closeSession).start();
       case "check" -> {
-        Grant grant = addressee(command).grant();
-        report("checked", about(grant).put("held", grant.isActive()));
+        if (isListener()) {
+          new Thread(this::reportReachability).start();
+        } else {
+          Grant grant = addressee(command).grant();
+          report("checked", about(grant).put("held", grant.isActive()));
+        }
       }
       default -> addressee(command).commands().add(command);
+    }
+  }
+
+  private boolean isListener() {
+    return start.text("recipe").equals("listen");
+  }
+
+  private void reportReachability() {
+    try {
+      report("checked", new Json().put("reachable", client.isReachable()));
+    } catch (InterruptedException e) {
+      throw new IllegalStateException(e);
+    }
+  }
+
+  private void reportLeader(Optional<Leader> leader) {
+    Json fields =
+        new Json()
+            .put("token", leader.map(Leader::token).orElse(null))
+            .put("value", leader.flatMap(Leader::value).orElse(null));
+    report("leader", fields);
+  }
+
+  private LockWatch watch() {
+    LockWatch watch = start.isTrue("prefix") ? client.watchPrefix(name) : client.watch(name);
+    return start.has("after") ? watch.withAfter(start.text("after")) : watch;
+  }
+
+  private void tryLock() throws InterruptedException {
+    if (!lock().tryRunLocked(this::work)) {
+      throw new HoldfastException("lock_held", "the lock is busy");
     }
   }
 
@@ -158,15 +207,24 @@ final class ConformanceCell {
 
   private void holdManually() throws InterruptedException {
     try (HeldLock lock = lock().acquire()) {
-      BlockingQueue<Json> commands = reportStart(lock);
+      BlockingQueue<Json> commands = reportStart(lock, new Json());
       lock.onStop(reason -> reportStop(lock, reason));
       obeyUntilEnd(commands);
     }
   }
 
-  /** Learns only from the interrupt that it must stop. */
+  private void workUnderAll(MultiGrant all) throws InterruptedException {
+    List<Grant> grants = start.texts("locks").stream().map(all::grant).toList();
+    work(grants.getFirst(), new Json().put("tokens", grants.stream().map(Grant::token).toList()));
+  }
+
   private void work(Grant grant) throws InterruptedException {
-    BlockingQueue<Json> commands = reportStart(grant);
+    work(grant, new Json());
+  }
+
+  /** Learns only from the interrupt that it must stop. */
+  private void work(Grant grant, Json startFields) throws InterruptedException {
+    BlockingQueue<Json> commands = reportStart(grant, startFields);
     try {
       obeyUntilEnd(commands);
     } catch (InterruptedException interrupt) {
@@ -263,10 +321,10 @@ final class ConformanceCell {
     return start.has(field) ? with.apply(recipe, (int) start.number(field)) : recipe;
   }
 
-  private BlockingQueue<Json> reportStart(Grant grant) {
+  private BlockingQueue<Json> reportStart(Grant grant, Json fields) {
     BlockingQueue<Json> commands = new LinkedBlockingQueue<>();
     works.put(hasManyWorks ? grant.token() : 0, new Running(grant, commands));
-    Json fields = new Json().put("token", grant.token()).put("sequence", grant.sequence());
+    fields.put("token", grant.token()).put("sequence", grant.sequence());
     if (grant instanceof Partition partition) {
       fields.put("partition", partition.partitionName());
     } else if (hasManyWorks && grant instanceof ScheduledRun run) {
@@ -309,6 +367,6 @@ final class ConformanceCell {
   }
 
   private void report(String kind, Json fields) {
-    ConformanceAdapter.write(fields.put("cell", start.text("cell")).put("report", kind));
+    ConformanceAdapter.write(start, kind, fields);
   }
 }
