@@ -2,6 +2,9 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import holdfast.*;
 import holdfast.testing.StubLock;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Tags;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.time.*;
 import java.util.List;
 import java.util.Map;
@@ -33,12 +36,31 @@ public class Guide {
     }
   }
 
+  /** Releases one lock, and loses another at its maximum hold time. */
+  static void printMetrics() throws InterruptedException {
+    var registry = new SimpleMeterRegistry();
+    try (var client = instrumentedClient(registry)) {
+      client.mutex("orders/1").runLocked(grant -> {});
+      var brief = client.mutex("orders:2").withMaxHold(Duration.ofSeconds(1));
+      assertThrows(LockLostException.class, () -> brief.runLocked(Grant::awaitStop));
+      System.out.println("reachable: " + client.isReachable());
+    }
+    System.out.printf(
+        "%d waits, %d holds, %.0f loss%n",
+        registry.timer("holdfast.lock.wait.duration", "category", "orders").count(),
+        registry.timer("holdfast.lock.hold.duration", "category", "orders").count(),
+        registry.counter("holdfast.lock.losses", "category", "orders", "ended_by", "max_hold").count());
+  }
+
   public static void main(String[] args) throws Exception {
     if (args.length > 0) {
       run();
     }
     new Guide().lostLockStopsTheWork();
+    printMetrics();
     try (var client = HoldfastClient.create()) {
+      HeldLock prices = client.mutex("imports/prices").acquire();
+      watchImports(client);
       importAll(client, List.of("a.csv"));
       index(client, "10.0.0.7");
       try (var other = client.mutex("indexers/10.0.0.8").withMetadata(Map.of("zone", "b")).acquire()) {
@@ -48,6 +70,7 @@ public class Guide {
       startJobs(client);
       // THE SCHEDULE
       System.in.readAllBytes();
+      prices.close();
     }
   }
 }
