@@ -112,7 +112,7 @@ func isPrivateKey(der []byte) bool {
 
 // rejectDER returns an error if a file has a certificate or a private key in DER instead of PEM.
 func rejectDER(data []byte) error {
-	const advice = "it is in DER format: convert it to PEM with `openssl %s -inform der -in FILE -out FILE.pem`"
+	const advice = "it is in the binary format DER: convert it to PEM with `openssl %s -inform der -in FILE -out FILE.pem`"
 	switch {
 	case isCertificate(data):
 		return fmt.Errorf(advice, "x509")

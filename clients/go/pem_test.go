@@ -49,7 +49,7 @@ func TestPEMFiles(t *testing.T) {
 	key := string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
 	der := newCA(t)
 	valid, unsupported := encodeCertificate(der), encodeCertificate(newUnsupportedCA(t))
-	const conversion = "it is in DER format: convert it to PEM with `openssl x509 -inform der -in FILE -out FILE.pem`"
+	const conversion = "it is in the binary format DER: convert it to PEM with `openssl x509 -inform der -in FILE -out FILE.pem`"
 	for name, test := range map[string]struct {
 		ca, certificate, key, want string
 	}{
