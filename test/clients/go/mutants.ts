@@ -51,12 +51,11 @@ export const mutants: readonly GoMutant[] = [
     'return l.grant.token',
     'return l.grant.token % (1 << 52)',
   ]),
-  mutant(
-    'does not escape a percent sign in a name',
-    'reserved characters in a name',
-    ['acquire.go', 'url.PathEscape(name)', 'strings.ReplaceAll(url.PathEscape(name), "%25", "%")'],
-    ['acquire.go', '"slices"', '"slices"\n\t"strings"'],
-  ),
+  mutant('does not escape a percent sign in a name', 'reserved characters in a name', [
+    'acquire.go',
+    'url.PathEscape(name)',
+    'strings.ReplaceAll(url.PathEscape(name), "%25", "%")',
+  ]),
   mutant('does not retry a 5xx', '503 responses', ['attempt.go', ' && status < http.StatusInternalServerError', '']),
   mutant('does not withdraw a request in doubt', 'rejected retry of an acquire that took effect', [
     'acquire.go',
