@@ -288,6 +288,7 @@ func TestFrozenMinorityAndSeparateFailuresAreNoOutage(t *testing.T) {
 		f.startWaiters(f.client(Config{}, "a", "b", "c", "d", "e"), 1)
 		advance(time.Second)
 		f.fail(0, "", func(r fakeRequest) bool { return r.node < "c" })
+		f.startWaiters(f.client(Config{}, "a", "b", "c", "d", "e"), 1) // This one hedges later.
 		advance(20 * time.Second)
 
 		c := f.client(Config{Timeout: time.Second}, "down")

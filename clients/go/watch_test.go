@@ -175,6 +175,7 @@ func TestDenialEndsAWatchOrAnObserverUnlessItsKeyCanChange(t *testing.T) {
 				}
 				advance(20 * time.Second)
 				if name == "fixed" || code == "forbidden" {
+					wantEqual(t, "sequences that have ended", len(watched)+len(observed), 2)
 					wantErr(t, <-watched, ErrDenied)
 					wantErr(t, <-observed, ErrDenied)
 					return
