@@ -17,6 +17,7 @@ from unittest import mock
 import pytest
 
 import holdfast
+from holdfast._connections.readiness import wait_until_readable
 from holdfast._leases.garbage import GarbageCollector
 from holdfast.testing import _end_test
 from support.clock import Clock
@@ -162,9 +163,13 @@ def no_background_calls(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def quick_threads(monkeypatch: pytest.MonkeyPatch) -> None:
     """Makes the client's threads notice at once that a test has advanced the clock."""
-    for module in "_base.clock", "_calls.monitor", "_calls.probes", "_calls.stream_reader":
+    for module in "_base.clock", "_calls.monitor", "_calls.probes":
         monkeypatch.setattr(f"holdfast.{module}.CLOCK_CHECK_INTERVAL", 0.01)
     monkeypatch.setattr("holdfast._calls.monitor._LATENESS_INTERVAL", 0.01)
+    monkeypatch.setattr(
+        "holdfast._calls.stream_reader.wait_until_readable",
+        lambda connected, _timeout: wait_until_readable(connected, 0.01),
+    )
 
 
 @pytest.fixture

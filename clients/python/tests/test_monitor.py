@@ -121,7 +121,7 @@ def test_a_notice_during_a_renewal_causes_another_one(client, nodes, clock, oper
 
 
 def test_advice_causes_at_most_four_renewals_of_a_lease_in_a_second(clock):
-    interest = Interest(wake=mock.Mock(), report_lateness=mock.Mock())
+    interest = Interest(ttl=30, wake=mock.Mock(), report_lateness=mock.Mock())
     interest.advise(0)
     interest.begin_renewal()
     interest.advise(0)
@@ -131,7 +131,7 @@ def test_advice_causes_at_most_four_renewals_of_a_lease_in_a_second(clock):
 def test_an_opening_stream_spreads_the_renewals_of_many_leases(client):
     monitor = monitor_of(client)
     wake = mock.Mock()
-    leases = [Interest(wake=wake, report_lateness=wake) for _ in range(1000)]
+    leases = [Interest(ttl=30, wake=wake, report_lateness=wake) for _ in range(1000)]
     for token, lease in enumerate(leases):
         lease.names = [token]
     with mock.patch.object(monitor, "_interests", set(leases)), mock.patch("random.uniform", random.Random(1).uniform):
@@ -261,6 +261,32 @@ def test_a_stream_that_fails_backs_off_and_disturbs_nothing(
         assert not lock.lost
         assert client._process.transport.router.current.failed_at < 0
     assert caplog.messages == []
+
+
+def test_the_monitor_of_a_busy_process_neither_connects_nor_reads(client, nodes, clock, name, monkeypatch):
+    def keep_busy_for_a_while():
+        measure.return_value = 3600 / 20
+        measure.reset_mock()
+        until(lambda: measure.call_count > 3)
+
+    measure = mock.Mock(return_value=0)
+    monkeypatch.setattr("holdfast._calls.monitor.measure_gil_wait", measure)
+    monkeypatch.setattr("holdfast._calls.monitor._SKIPPED_TURNS", 1e-5)
+    with client.lock(name):
+        keep_busy_for_a_while()
+        clock.advance(1)
+        keep_busy_for_a_while()
+        assert nodes[1].paths == []
+
+        measure.return_value = 0
+        stream = nodes[1].next_stream()
+        measure.return_value = 3600 / 20
+        tell(client, stream, "leader", leader="http://first:1")
+        stream.send("leader", leader="http://second:1")
+        keep_busy_for_a_while()
+        assert monitor_of(client)._leader_url == "http://first:1"
+        measure.return_value = 0
+        until(lambda: monitor_of(client)._leader_url == "http://second:1")
 
 
 def test_a_forgotten_client_closes_its_stream(nodes):

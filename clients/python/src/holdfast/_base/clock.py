@@ -32,6 +32,13 @@ def waiting_check_interval(*, threads: int) -> float:
     return check_interval(threads=10 * threads)
 
 
+def measure_gil_wait() -> float:
+    """Gives up the GIL for a moment, and returns how long it took to get it back."""
+    began = time.monotonic()
+    time.sleep(0.001)
+    return time.monotonic() - began
+
+
 def seconds(option: str, duration: Duration, minimum: float = 0, maximum: float = 86_400) -> float:
     """Converts the value of an option to seconds, and checks its range."""
     value = duration.total_seconds() if isinstance(duration, timedelta) else duration

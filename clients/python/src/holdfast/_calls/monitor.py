@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 
 from .._base.background_thread import BackgroundThread
 from .._base.cancellation import ProcessCancellation
-from .._base.clock import CLOCK_CHECK_INTERVAL, now
+from .._base.clock import CLOCK_CHECK_INTERVAL, measure_gil_wait, now
 from .._connections.http import NETWORK_ERRORS
 from .._connections.pool import Pool
 from .._errors import logger
@@ -39,6 +39,9 @@ _MOVE_AFTER = (5.0, 30.0)
 _HEARTBEAT_OVERDUE = 4.0
 _DOUBT_AFTER = 1.0
 _LATENESS_INTERVAL = 0.25
+# A process is busy if a turn of the GIL takes this part of its shortest TTL. The monitor then sits out some turns.
+_BUSY_TURN = 1 / 50
+_SKIPPED_TURNS = 20
 _ADVICE_INTERVAL = 0.25
 # The renewals after the opening of a stream are spread out, to about fifty a second.
 _OPENING_SPREAD = 0.25
@@ -48,9 +51,10 @@ _OPENING_SPREAD_PER_LEASE = 0.02
 class Interest:
     """A wait or a lease, for which the client wants notices. It has no mutex, because all advice may be lost."""
 
-    def __init__(self, *, wake: Callable[[], None], report_lateness: Callable[[], None]) -> None:
+    def __init__(self, *, ttl: float, wake: Callable[[], None], report_lateness: Callable[[], None]) -> None:
         """The monitor's threads call both functions. The second tells the listener if a renewal is late."""
         self.report_lateness = report_lateness
+        self.ttl = ttl
         self.began_at = now()
         # The tokens or the session ID by which a notice names the lease. A wait has none.
         self.names: Collection[int | str] = ()
@@ -122,6 +126,15 @@ class Monitor:
             self.has_started = True
             self._thread.run(self._serve)
 
+    def yield_to_renewals(self) -> None:
+        """Returns once the process is not busy. Each thread that waits for the GIL takes turns from the renewals."""
+        while (ttl := min((each.ttl for each in self._interests.copy() if each.names), default=None)) is not None:
+            turn = measure_gil_wait()
+            if turn < _BUSY_TURN * ttl or self.cancellation.is_canceled:
+                break
+            self.cancellation.sleep(min(_SKIPPED_TURNS * turn, ttl))
+        self.cancellation.check()
+
     def close(self) -> None:
         # A child process must not end the stream of its parent.
         if os.getpid() == self._router.pid:
@@ -133,7 +146,7 @@ class Monitor:
             for interest in interests:
                 interest.report_lateness()
             self.cancellation.sleep(_LATENESS_INTERVAL)
-            self.cancellation.check()
+            self.yield_to_renewals()
 
     # Keeping a stream open.
 
@@ -159,7 +172,7 @@ class Monitor:
     def _wait_until_due(self) -> bool:
         """Returns False if the client needs no stream."""
         while (needed_from := self._needed_from()) < math.inf:
-            self.cancellation.check()
+            self.yield_to_renewals()
             if self.reachability.recovered_at > self._backoff_began_at:
                 former_retry_at = self._retry_at
                 self._backoff = _BACKOFF_MIN
@@ -193,6 +206,7 @@ class Monitor:
                 self._check_isolation(state)
                 if self._is_unneeded() or self._should_move(state):
                     return
+                self.yield_to_renewals()
                 notices = stream.read()
 
     def _is_unneeded(self) -> bool:

@@ -43,7 +43,7 @@ class Prober:
         if not self._monitor.reachability.is_outage and self._router.claim_refresh():
             is_ready(self._call, cancellation)
         while self._has_listener or self._monitor.reachability.is_outage:
-            cancellation.check()
+            self._monitor.yield_to_renewals()
             if now() >= self._next_probe() or self._router.claim_refresh():
                 is_ready(self._call, cancellation, attempts_max=1)
                 self._probed_at = now()

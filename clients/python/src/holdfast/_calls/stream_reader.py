@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 
 from .._base.cancellation import Cancellation, Forked, shut_down
-from .._base.clock import CLOCK_CHECK_INTERVAL, now
+from .._base.clock import now
 from .._connections.dialer import WaitingCall
 from .._connections.http import NETWORK_ERRORS, Connection, HttpResponse
 from .._connections.pool import Pool
@@ -86,7 +86,7 @@ class EventStream:
         while (received := self._connection.read(wait=0)) is None:
             if now() >= until:
                 raise TimeoutError("timed out")
-            wait_until_readable(self._connection.socket, min(until - now(), CLOCK_CHECK_INTERVAL))
+            wait_until_readable(self._connection.socket, until - now())
             self._check()
         self._content += self._response.feed(received)
 

@@ -30,7 +30,9 @@ class LeaseProtocol(ABC):
         self._renew_at = math.inf
         self._renewal_failures = 0
         self._monitor = claim.transport.monitor
-        self._interest = Interest(wake=claim.work_calls.wake, report_lateness=claim.report_late_renewal)
+        self._interest = Interest(
+            ttl=claim.lease.ttl, wake=claim.work_calls.wake, report_lateness=claim.report_late_renewal
+        )
 
     @abstractmethod
     def _renew(self, grant: Json, until: float) -> Response:

@@ -203,7 +203,7 @@ class PartitionWorker(Worker[PartitionClaim]):
                 failures = 1 if isinstance(error, Unavailable) else failures + 1
                 continue
             interest = Interest(
-                wake=self._wake, report_lateness=functools.partial(self._report_lateness, self._session)
+                ttl=self._ttl, wake=self._wake, report_lateness=functools.partial(self._report_lateness, self._session)
             )
             interest.names = [self._session.id]
             try:
