@@ -7,5 +7,7 @@ t.setTimeout(2_700_000)
 
 for (const [name, command] of Object.entries(adapters))
   t.test(`${name} passes the cluster cells`, { timeout: 900_000 }, async (t) => {
-    await runClusterCells(t, { command })
+    // The Node.js client gets its hints on its multiplexed connections.
+    const lacking = name === 'Node.js' ? ['notices'] : []
+    t.same(await runClusterCells(t, { command }), lacking, 'no other cell is left out')
   })

@@ -1,0 +1,10 @@
+// Runs the Java client through every cluster cell of the conformance suite, on every route.
+import t from 'tap'
+import { runClusterCells } from '../conformance/cluster/driver.ts'
+import { adapter } from '../../support/toolchains/java.ts'
+
+t.setTimeout(1_800_000)
+
+t.test('the client passes the cluster cells', { timeout: 900_000 }, async (t) => {
+  t.same(await runClusterCells(t, adapter), [], 'the adapter has every feature')
+})
