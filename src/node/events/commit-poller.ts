@@ -19,7 +19,7 @@ const roundTripMaxMs = 25
 export interface CommitPollerDeps {
   readonly core: { readonly raft: Pick<RaftState, 'role' | 'commitIndex' | 'durability'> }
   readonly events: { readonly listeners: number }
-  roundTripMs(to: NodeId): number
+  health(): { of(member: NodeId): { readonly roundTripMs: number } }
   read(request: ReadRequest): void
 }
 
@@ -38,7 +38,7 @@ export class CommitPoller {
   get isActive(): boolean {
     const { role } = this.#deps.core.raft
     if (this.#deps.events.listeners === 0 || role.kind !== 'follower' || role.leader === null) return false
-    return this.#deps.roundTripMs(role.leader) <= roundTripMaxMs
+    return this.#deps.health().of(role.leader).roundTripMs <= roundTripMaxMs
   }
 
   /** When `turn` must run next, or Infinity if this node awaits no commit. */

@@ -12,7 +12,7 @@ function follower({ listeners = 1, roundTripMs = 1, kind = 'follower', isAnswere
   const poller = new CommitPoller({
     core: { raft } as unknown as CommitPollerDeps['core'],
     events: { listeners },
-    roundTripMs: () => roundTripMs,
+    health: () => ({ of: () => ({ roundTripMs }) }),
     read: (request: ReadRequest) => {
       polledAt.push(now)
       if (isAnswered) request.ready()
