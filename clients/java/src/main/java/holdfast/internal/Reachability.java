@@ -53,8 +53,12 @@ final class Reachability {
     if (isInOutage || closing.isCanceled()) {
       return false;
     }
-    try {
-      transport.send(Request.readiness(), ASK_TIMEOUT_MS).await(closing);
+    // A call with so short a timeout would hedge at a cluster that is merely slow.
+    var limit = new Cancellation();
+    EventLoop loop = transport.threads.loop();
+    try (var timer = loop.schedule(ASK_TIMEOUT_MS, () -> limit.cancel(StopReason.INTERRUPTED));
+        var listening = closing.onCancel(limit::cancel)) {
+      transport.send(Request.readiness(), PROBE_TIMEOUT_MS).await(limit);
       return true;
     } catch (HoldfastException _) {
       return false;

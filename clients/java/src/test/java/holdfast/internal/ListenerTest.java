@@ -119,7 +119,7 @@ class ListenerTest extends NodeFixture {
         events.publish(new ClientEvent.Recovered(""));
       }
       assertTrue(slow.mutex(name).tryRunLocked(_ -> {}));
-      assertTrue(slow.isReachable());
+      TestNode.until(slow::isReachable);
       unblocked.complete(null);
       TestNode.until(() -> calls.get() >= ListenerQueue.EVENTS_MAX);
       slow.close();

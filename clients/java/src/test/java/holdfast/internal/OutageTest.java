@@ -66,6 +66,20 @@ class OutageTest extends VirtualTimeFixture {
   }
 
   @Test
+  void probeIsAsPatientAsAnyCallButEndsAfterThreeSeconds() throws Exception {
+    startClient();
+    BlockingQueue<Exchange> probes = called.intercept("/readyz");
+    other.intercept("/readyz");
+    onLoop(() -> engine.transport.lastFailure = "none");
+    Future<Boolean> isReachable = NodeFixture.inThread(client::isReachable);
+    probes.take();
+    advance(1999);
+    assertEquals("none", onLoop(() -> engine.transport.lastFailure));
+    advance(1001);
+    assertFalse(isReachable.get());
+  }
+
+  @Test
   void failuresBesideSuccessfulCallsAreNoOutage() throws Exception {
     startListening();
     Reachability reachability = engine.transport.monitor.reachability;
