@@ -6,13 +6,8 @@ import type { Attributes, Histogram, MeterProvider, TracerProvider } from '@open
 import { endedByValues } from '../base/enums.ts'
 import { monotonicMs } from '../base/real-timers.ts'
 import { channels } from '../client/runtime/channels.ts'
-import type {
-  GrantMessage,
-  LossMessage,
-  ReleaseMessage,
-  RequestMessage,
-  TraceMessage,
-} from '../client/runtime/channels.ts'
+import type { RequestMessage } from '../client/runtime/channels.ts'
+import type { GrantMessage, LossMessage, ReleaseMessage, TraceMessage } from '../client/types/messages.ts'
 import { isHoldfastError } from '../client/types/errors.ts'
 import type { ErrorCode } from '../client/types/errors.ts'
 import { warn } from '../client/runtime/report.ts'
