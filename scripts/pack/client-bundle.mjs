@@ -75,9 +75,21 @@ async function writeEntryPoints(directory, name) {
 
 /** Bundles `otel` on its own, because only its users have `@opentelemetry/api`. It finds the channels by their names. */
 async function bundleOtel(directory) {
-  const options = { ...bundling, entryPoints: [join(source, 'otel/index.js')], external: ['@opentelemetry/api'] }
+  const options = {
+    ...bundling,
+    entryPoints: [join(source, 'otel/index.js')],
+    external: ['@opentelemetry/api'],
+    plugins: [{ name: 'omitUnusedModules', setup: omitUnusedModules }],
+  }
   await build({ ...options, format: 'esm', outfile: join(directory, 'src/otel/index.js') })
   await build({ ...options, ...asCommonJs, outfile: join(directory, 'cjs/otel/index.js') })
+}
+
+/** An esbuild plugin that leaves out each module of which nothing is used, such as the client's table of errors. */
+function omitUnusedModules(bundler) {
+  bundler.onResolve({ filter: /^\./ }, ({ kind, path, resolveDir }) =>
+    kind === 'entry-point' ? undefined : { path: join(resolveDir, path), sideEffects: false },
+  )
 }
 
 /** Copies the bundled CLI, but lets it use the client and the guard of `bundleLibraries` instead of second copies. */
