@@ -135,12 +135,16 @@ export class Access {
   }
 
   authenticate(credential: Credential): AuthnResult {
+    const result = this.verify(credential)
+    if (credential.kind === 'key' && result.identity !== undefined) this.usedKeys.add(credential.id)
+    return result
+  }
+
+  /** Like `authenticate`, but does not count as a use of the key. */
+  verify(credential: Credential): AuthnResult {
     switch (credential.kind) {
-      case 'key': {
-        const result = this.#authenticateKeyCached(credential)
-        if (result.identity !== undefined) this.usedKeys.add(credential.id)
-        return result
-      }
+      case 'key':
+        return this.#authenticateKeyCached(credential)
       case 'token':
         return this.#authenticateJwt(credential)
       case 'none':

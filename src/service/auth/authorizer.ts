@@ -251,6 +251,11 @@ export class AuthContext {
     return this.#authorizer.authenticate(this.caller)
   }
 
+  /** Like `reauthenticate`, but does not count as a use of the key. */
+  verifyCredential(): AuthnResult {
+    return this.#authorizer.access?.verify(this.credential) ?? noCredential
+  }
+
   /** Anyone who knows a request id can retry the request, so only its owner sees the id. Others see an empty string. */
   redactRequestId(requestId: RequestId, owner: string | undefined): RequestId {
     const isVisible = owner === undefined ? !this.#authorizer.isEnforced : owner === this.identity

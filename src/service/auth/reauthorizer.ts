@@ -29,6 +29,7 @@ export class Reauthorizer {
   readonly #isEnforced: boolean
   readonly #waits = new TransientMap<AuthContext, End>()
   readonly #streams = new Map<AuthContext, End>()
+  readonly #noticeStreams = new WeakSet<AuthContext>()
   readonly #stopListening: (() => void) | undefined
   readonly #after: After
   #isClosed = false
@@ -58,6 +59,15 @@ export class Reauthorizer {
   /** Like `watchWait`. A stream also ends when its caller's identity, or the set of locks that it may read, changes. */
   watchStream(auth: AuthContext, end: End): void {
     this.#streams.set(auth, end)
+  }
+
+  /**
+   * Like `watchStream`, but the open stream is no use of its key, and its end is no denial. A client keeps this stream after
+   * it has switched to a new key or token, and the old one would otherwise seem to be still needed.
+   */
+  watchNotices(auth: AuthContext, end: End): void {
+    this.#noticeStreams.add(auth)
+    this.watchStream(auth, end)
   }
 
   forget(auth: AuthContext): void {
@@ -100,7 +110,7 @@ export class Reauthorizer {
 
   #checkStreams(): void {
     for (const [auth, end] of this.#streams) {
-      const now = auth.reauthenticate()
+      const now = this.#noticeStreams.has(auth) ? auth.verifyCredential() : auth.reauthenticate()
       const isSame = now.identity?.name === auth.identity && now.identity.permissions.isSameAs(auth.permissions, 'read')
       this.#endIf(auth.denial(now) ?? (isSame ? null : permissionsChanged), auth, end)
     }
@@ -109,7 +119,7 @@ export class Reauthorizer {
   #endIf(denial: ProblemDetails | null, auth: AuthContext, end: End): void {
     if (denial === null) return
     this.forget(auth)
-    auth.recordDenial(denial)
+    if (!this.#noticeStreams.has(auth)) auth.recordDenial(denial)
     end(denial)
   }
 

@@ -40,7 +40,7 @@ function subscribeAuthorized(
     send: (notices) => sink.send(notices.map((notice) => encode(node, notice))),
     stopped: () => sink.drop('stopping'),
   })
-  reauthorizer?.watchStream(auth, () => {
+  reauthorizer?.watchNotices(auth, () => {
     unsubscribe()
     sink.drop('access')
   })

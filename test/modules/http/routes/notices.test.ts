@@ -78,6 +78,26 @@ t.test('a stream ends when its key is revoked, and does not open again', async (
   t.same(kept.notices, [leader])
 })
 
+t.test('an open stream is no use of its key, so that a rotated key is seen to be unused', async (t) => {
+  const { app, keys, access, change } = await startGuarded(t, team)
+  await openAt(t, app, keys.ann)
+  t.equal(access.usedKeys.size, 1, 'opening it is one')
+  access.usedKeys.clear()
+  change('bob', { limit: 1 })
+  t.equal(access.usedKeys.size, 0)
+})
+
+t.test('the end of a stream is not audited as a denial, because its client may have a newer key', async (t) => {
+  const { app, keys, acts, revoke } = await startGuarded(t, team)
+  const outcomes = () => acts.filter(({ act }) => act === 'streamNotices').map(({ outcome }) => outcome)
+  const stream = await openAt(t, app, keys.ann)
+  revoke('ann')
+  await stream.closed
+  t.same(outcomes(), [])
+  await openAt(t, app, keys.ann)
+  t.same(outcomes(), ['unauthenticated'])
+})
+
 t.test('a stream ends when its token moves to another identity with the same permissions', async (t) => {
   const { publicKey, privateKey } = await generateKeyPair('ES256')
   const keys = join(temporaryDirectory(t), 'keys')
