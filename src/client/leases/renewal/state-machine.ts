@@ -373,7 +373,10 @@ function scheduleRetry(
   const share = state.random()
   const retried = leases.filter((lease) => isNewer(lease, renewal.sentAt))
   for (const lease of retried) noteFailure(lease, { why, share }, now)
-  if (retried.length > 0 && !isDenial) reportFailure(state, `${renewal.endpoint}: ${why}`, now)
+  // A denial shows that a node is usable. Only the failure of a request already names its endpoint.
+  if (isDenial) reportSuccess(state)
+  else if (retried.length > 0)
+    reportFailure(state, why.startsWith(renewal.endpoint) ? why : `${renewal.endpoint}: ${why}`, now)
 }
 
 export type ResponseBody = Pick<ExchangeResponse, 'status' | 'body'>
