@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .._base.clock import now
+from .._base.forks import delaying_forks
 from .._base.thread_cache import staying_after_fork
 from .._errors import logger
 from .._settings.credential_reader import CredentialReader
@@ -177,6 +178,7 @@ class Connector:
             lookup.run()
         return lookup
 
+    @delaying_forks()
     def _look_up(self) -> None:
         try:
             found = socket.getaddrinfo(self.endpoint.host, self.endpoint.port, type=socket.SOCK_STREAM)
@@ -209,15 +211,20 @@ class Connector:
             context = self._credentials.tls_context(timeout=None if patience is None else patience / 4)
             if _verifies_in_wrap_socket(context):
                 opened.settimeout(_BLOCKING_HANDSHAKE_TIMEOUT)
-                secured = context.wrap_socket(opened, server_hostname=self.endpoint.host)
+                secured = self._wrap(opened, context, performs_handshake=True)
                 cleanup.pop_all()
                 return secured
-            secured = context.wrap_socket(opened, server_hostname=self.endpoint.host, do_handshake_on_connect=False)
+            secured = self._wrap(opened, context, performs_handshake=False)
             cleanup.enter_context(secured)
             while wait := _continue_handshake(secured):
                 yield wait
             cleanup.pop_all()
             return secured
+
+    @delaying_forks()
+    def _wrap(self, opened: socket.socket, context: ssl.SSLContext, *, performs_handshake: bool) -> ssl.SSLSocket:
+        host = self.endpoint.host
+        return context.wrap_socket(opened, server_hostname=host, do_handshake_on_connect=performs_handshake)
 
 
 def _verifies_in_wrap_socket(context: ssl.SSLContext | None) -> bool:
@@ -225,6 +232,7 @@ def _verifies_in_wrap_socket(context: ssl.SSLContext | None) -> bool:
     return _HAS_NATIVE_VERIFIER and "truststore" in type(context).__module__
 
 
+@delaying_forks()
 def _continue_handshake(secured: ssl.SSLSocket) -> Wait | None:
     """Returns None once the TLS handshake is complete."""
     try:

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from .._base.forks import delaying_forks
 from .files import Reloading, Source
 
 _SHARED_MEMORY = "/dev/shm"
@@ -41,6 +42,7 @@ class TlsFiles:
         self._authorities = Reloading([authorities], _parse_authorities) if authorities else None
         self._certificate = Reloading(client_certificate, _parse_client_certificate) if client_certificate else None
 
+    @delaying_forks()
     def context(self) -> ssl.SSLContext:
         """Returns the context for a new connection."""
         authorities = self._authorities.read() if self._authorities else None
