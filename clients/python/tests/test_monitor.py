@@ -2,6 +2,7 @@
 
 import gc
 import json
+import math
 import random
 from unittest import mock
 
@@ -55,6 +56,10 @@ def tell(client, stream, kind, **fields):
     monitor.vouches_until = 0
     stream.send(kind, **fields)
     until(lambda: monitor.vouches_until > 0)
+
+
+def wait_until_reading(client):
+    until(lambda: monitor_of(client)._open_stream.silent_from == holdfast.now() + 4)
 
 
 def pass_time(client, stream, clock, seconds):
@@ -214,6 +219,65 @@ def test_a_stream_leaves_a_node_that_knows_no_leader_while_another_serves_calls(
         client.leader(name)
         tell(client, stream, "heartbeat")
         until(lambda: not stream.is_open)
+
+
+@pytest.mark.parametrize("is_busy", [False, True])
+def test_a_stream_gives_its_slot_at_a_full_gateway_to_a_renewal(
+    streaming_nodes, clock, url, name, monkeypatch, is_busy
+):
+    def reject_while_full(request):
+        gateway.respond_to_call = lambda request: until(lambda: not stream.is_open) and request.forward(url)
+        if is_busy:
+            # The monitor then misses a heartbeat, which says nothing about its node.
+            until(lambda: monitor_of(client)._open_stream.silent_from == math.inf)
+        else:
+            wait_until_reading(client)
+        clock.advance(5 if is_busy else 3.5)
+        request.respond(503)
+
+    monkeypatch.setattr("holdfast._calls.probes.Prober.run", lambda _prober: None)
+    [gateway] = streaming_nodes(1)
+    with holdfast.Client(gateway.url, ttl=3600) as client, client.lock(name) as lock:
+        stream = connect(client, gateway, clock)
+        wait_until_reading(client)
+        finish_opening_renewal(lock, clock)
+        deadline = lock._claim.lease.deadline
+        gateway.respond_to_call = reject_while_full
+        if is_busy:
+            monkeypatch.setattr("holdfast._calls.monitor.measure_gil_wait", lambda: 3600)
+        tell(client, stream, "renew", tokens=[lock.token], sessions=[])
+        until(lambda: lock._claim.lease.deadline > deadline)
+        assert not stream.is_open
+        if not is_busy:
+            # The gateway has looked like an outage, whose end must not bring the stream back.
+            assert monitor_of(client).reachability.recovered_at > 0
+            wait_for_monitor(client)
+            clock.advance(30)
+            wait_for_monitor(client)
+            assert gateway.count("notices") == 1
+
+
+@pytest.mark.parametrize("cause", ["a short failure", "another endpoint", "no leader", "a silent node"])
+def test_a_stream_stays_if_it_cannot_be_why_a_renewal_fails(client, nodes, clock, url, name, cause):
+    def fail_once(request):
+        wait_until_reading(client)
+        failing.respond_to_call = lambda request: request.forward(url)
+        clock.advance({"a short failure": 1, "a silent node": 5}.get(cause, 3.5))
+        request.respond(503)
+
+    failing = nodes[0 if cause == "another endpoint" else 1]
+    with client.lock(name) as lock:
+        stream = connect(client, nodes[1], clock)
+        finish_opening_renewal(lock, clock)
+        if failing is nodes[1]:
+            nodes[0].respond_to_call = lambda request: request.respond(502)
+        failing.respond_to_call = fail_once
+        deadline = lock._claim.lease.deadline
+        if cause == "no leader":
+            tell(client, stream, "leader", leader=None)
+        tell(client, stream, "renew", tokens=[lock.token], sessions=[])
+        until(lambda: lock._claim.lease.deadline > deadline)
+        tell(client, stream, "heartbeat")
 
 
 def drop(reason):

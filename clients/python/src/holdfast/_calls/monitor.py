@@ -22,7 +22,7 @@ from .event_parser import ServerEvent
 from .listener import Listener
 from .reachability import Reachability
 from .routing import Router
-from .stream_reader import StreamReader, StreamRejected
+from .stream_reader import EventStream, StreamReader, StreamRejected
 
 _CONNECT_AFTER = 1.0
 _DISCONNECT_AFTER = 30.0
@@ -78,12 +78,18 @@ class Interest:
 
 @dataclass
 class _StreamState:
-    pool: Pool
+    stream: EventStream
     # Whether the client's calls went to the same node when the stream opened, so that there was no better one.
     began_beside_calls: bool
     opened_at: float = field(default_factory=now)
     leaderless_since: float = math.inf
     move_at: float = math.inf
+    # When the next heartbeat is overdue. A monitor that is not reading cannot tell.
+    silent_from: float = math.inf
+
+    @property
+    def pool(self) -> Pool:
+        return self.stream.pool
 
 
 class Monitor:
@@ -105,6 +111,9 @@ class Monitor:
         self._backoff = _BACKOFF_MIN
         self._backoff_began_at = math.inf
         self._retry_at = -math.inf
+        self._open_stream: _StreamState | None = None
+        # Unlike the backoff, this outlasts the end of an outage, because a full gateway looks like one.
+        self._suspended_until = -math.inf
 
     # The side of the leases.
 
@@ -135,6 +144,21 @@ class Monitor:
             self.cancellation.sleep(min(_SKIPPED_TURNS * turn, ttl))
         self.cancellation.check()
 
+    def make_room_at(self, pool: Pool) -> None:
+        """Ends a healthy stream at an endpoint where a renewal keeps failing.
+
+        A gateway may limit the requests in progress, and an open stream occupies one of its slots.
+        """
+        state = self._open_stream
+        if (
+            state is not None
+            and state.pool is pool
+            and state.leaderless_since == math.inf
+            and now() < state.silent_from
+        ):
+            self._suspended_until = now() + random.uniform(_BACKOFF_MAX / 4, _BACKOFF_MAX)
+            state.stream.interrupt()
+
     def close(self) -> None:
         # A child process must not end the stream of its parent.
         if os.getpid() == self._router.pid:
@@ -162,6 +186,8 @@ class Monitor:
                 if _is_rejection(error):
                     self._backoff = _BACKOFF_MAX
                 self._back_off()
+            finally:
+                self._open_stream = None
 
     def _needed_from(self) -> float:
         """Returns when the oldest interest has lasted long enough, or infinity if there is none."""
@@ -178,7 +204,7 @@ class Monitor:
                 self._backoff = _BACKOFF_MIN
                 self._back_off()
                 self._retry_at = min(self._retry_at, former_retry_at)
-            delay = max(needed_from, self._retry_at) - now()
+            delay = max(needed_from, self._retry_at, self._suspended_until) - now()
             if delay <= 0:
                 return True
             self.cancellation.sleep(min(delay, CLOCK_CHECK_INTERVAL))
@@ -194,7 +220,8 @@ class Monitor:
         until = now() + _FIRST_NOTICE_TIMEOUT
         with self._reader.open("/v1/notices", timeout=_FIRST_NOTICE_TIMEOUT) as stream:
             notices = stream.read(until - now())
-            state = _StreamState(stream.pool, began_beside_calls=stream.pool is self._router.current)
+            state = _StreamState(stream, began_beside_calls=stream.pool is self._router.current)
+            self._open_stream = state
             self._renew_all()
             while True:
                 for notice in notices:
@@ -206,7 +233,9 @@ class Monitor:
                 self._check_isolation(state)
                 if self._is_unneeded() or self._should_move(state):
                     return
+                state.silent_from = math.inf
                 self.yield_to_renewals()
+                state.silent_from = now() + _HEARTBEAT_OVERDUE
                 notices = stream.read()
 
     def _is_unneeded(self) -> bool:

@@ -78,6 +78,11 @@ class EventStream:
                 return events
             self._receive(until)
 
+    def interrupt(self) -> None:
+        """Ends the stream at once. Any thread may call it."""
+        with contextlib.suppress(OSError):
+            shut_down(self._connection.socket)
+
     def _receive(self, until: float) -> None:
         if self._response.has_ended:
             raise ConnectionAbortedError("the stream has ended")

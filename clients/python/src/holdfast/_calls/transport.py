@@ -27,6 +27,8 @@ from .response_times import ResponseTimes
 from .routing import Router
 
 _RESPONSE_TIMEOUT = 2.0
+# A renewal that has failed for this long, or for a quarter of its time, ends the notice stream. Elections are shorter.
+_MAKE_ROOM_AFTER = 3.0
 
 
 class Transport:
@@ -75,6 +77,8 @@ class Transport:
 
                 failures += 1
                 self.router.fail_over(pool)
+                if request.lane == "renew" and now() - began >= min(_MAKE_ROOM_AFTER, (until - began) / 4):
+                    self.monitor.make_room_at(pool)
                 if denial := call.final_denial(until=until):
                     return self._accept(request, denial)
                 if now() >= until or failures >= request.attempts_max:
