@@ -11,6 +11,7 @@ import holdfast
 from holdfast import GrantEvent, LossEvent, RecoveredEvent, ReleaseEvent, RenewalLateEvent, UnreachableEvent
 from holdfast._calls.listener import Listener
 from holdfast._leases.states import ProtocolState
+from support.processes import PROGRAMS, run_python
 from support.stubs import Request, stay_silent
 from support.waiting import TIMEOUT, in_thread, until, until_async
 
@@ -269,6 +270,12 @@ def test_a_listener_can_close_its_client(url, name):
     with contextlib.suppress(holdfast.ClientClosed):
         client.acquire(name).release()
     assert closed.get(timeout=TIMEOUT / 2) == []
+
+
+@pytest.mark.parametrize("library", ["threads", "gevent"])
+def test_a_program_that_never_closes_its_client_hears_every_event(url, name, library):
+    result = run_python(PROGRAMS / "unclosed_listener.py", url, name, library)
+    assert result.stdout.split() == ["GrantEvent", "ReleaseEvent"] * 2, result.stderr
 
 
 def test_a_full_queue_drops_new_events_with_one_warning(gate, caplog):

@@ -25,6 +25,7 @@ from typing import Any, Protocol
 
 from ._base.clock import CLOCK_CHECK_INTERVAL, now
 from ._base.waitable import Waitable
+from ._calls.listener import CATCH_UP_WAIT
 from ._errors import logger
 from ._leases.activity import Activity
 from ._leases.claim import Claim, held_locks
@@ -41,7 +42,6 @@ _REPORT_AFTER = 15.0
 _INHERITED_WAIT = 15.0
 # A failure is logged at once if closing has to wait for work, and otherwise only if the releases take this long.
 _SHOW_FAILURE_AFTER = 1.0
-_LISTENER_WAIT = 1.0
 _NAMES_MAX = 5
 
 # The blocks in which the current code runs. The tasks that a block starts inherit them, and the block may await those.
@@ -378,7 +378,7 @@ class Closing(_BaseClosing):
         transport = self._process.transport
         transport.close()
         if transport.listener is not None:
-            yield Wait(transport.listener, transport.listener.has_caught_up, _LISTENER_WAIT)
+            yield Wait(transport.listener, transport.listener.has_caught_up, CATCH_UP_WAIT)
         self._process.advance(ClientState.CLOSED)
 
 

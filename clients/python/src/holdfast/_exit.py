@@ -10,6 +10,7 @@ import atexit
 import threading
 
 from ._base.clock import now
+from ._calls.listener import wait_for_listeners
 from ._errors import ClientClosed, logger
 from ._leases.activity import Activity, open_activities
 from ._leases.claim import Claim
@@ -33,6 +34,7 @@ def _on_exit() -> None:
         _drain(has_failed=has_failed)
     finally:
         _hand_over(has_failed=has_failed)
+        wait_for_listeners()
 
 
 def _drain(*, has_failed: bool) -> None:
