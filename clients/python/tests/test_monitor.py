@@ -212,6 +212,27 @@ def test_a_stream_leaves_the_node_to_which_the_calls_have_moved(streaming_nodes,
         until(lambda: not stream.is_open and nodes[0].count("notices") + nodes[2].count("notices") == 1)
 
 
+def test_a_stream_that_has_opened_beside_the_calls_tries_another_node_later(client, nodes, clock, name, monkeypatch):
+    monkeypatch.setattr("random.uniform", lambda _low, high: high)
+    open_stream = nodes[1].respond_to_stream
+    nodes[1].respond_to_stream = lambda request: request.respond(502)
+    with client.lock(name):
+        wait_for_monitor(client)
+        clock.advance(1)
+        until(lambda: monitor_of(client)._retry_at > holdfast.now())
+        nodes[1].respond_to_stream = open_stream
+        clock.advance(3)
+        stream = connect(client, nodes[0], clock)
+        monkeypatch.setattr("holdfast._calls.transport._RESPONSE_TIMEOUT", 600)
+        pass_time(client, stream, clock, 230)
+        assert nodes[1].count("notices") == 1
+        clock.advance(5)
+        tell(client, stream, "heartbeat")
+        clock.advance(6)
+        stream.send("heartbeat")
+        nodes[1].next_stream()
+
+
 def test_a_stream_leaves_a_node_that_knows_no_leader_while_another_serves_calls(client, nodes, clock, name):
     with client.lock(name):
         stream = connect(client, nodes[1], clock, leader=None)

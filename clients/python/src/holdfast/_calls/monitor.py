@@ -35,6 +35,8 @@ _STABLE_AFTER = 30.0
 _LEADERLESS_MAX = 3.0
 # The range of the random time after which a stream leaves the node to which the calls have moved.
 _MOVE_AFTER = (5.0, 30.0)
+# The same for a stream that has opened there. The other nodes may have failed only briefly, or be out of reach.
+_RETRY_OTHERS_AFTER = (_BACKOFF_MAX / 4, _BACKOFF_MAX)
 # A stream vouches for the cluster until its next heartbeat is overdue, and briefly beyond a failure or an election.
 _HEARTBEAT_OVERDUE = 4.0
 _DOUBT_AFTER = 1.0
@@ -245,10 +247,10 @@ class Monitor:
 
     def _should_move(self, state: _StreamState) -> bool:
         """A stream at the node that the client calls would fail together with the calls."""
-        if state.pool is not self._router.current or state.began_beside_calls or len(self._router.pools) == 1:
+        if state.pool is not self._router.current or len(self._router.pools) == 1:
             state.move_at = math.inf
         elif state.move_at == math.inf:
-            state.move_at = now() + random.uniform(*_MOVE_AFTER)
+            state.move_at = now() + random.uniform(*(_RETRY_OTHERS_AFTER if state.began_beside_calls else _MOVE_AFTER))
         return now() >= state.move_at
 
     def _check_isolation(self, state: _StreamState) -> None:
