@@ -33,7 +33,8 @@ type fakeCluster struct {
 
 type fakeState struct {
 	id, members, leader string
-	sendsHints          bool // precedes each response with an informational one
+	foreignNode         string // belongs to another cluster
+	sendsHints          bool   // precedes each response with an informational one
 	tls                 *tls.Config
 	suspended           time.Duration
 	// fault may respond instead of a node. Without a response, the node hangs.
@@ -145,6 +146,13 @@ func (f *fakeCluster) isHeld() bool {
 
 func (s *fakeState) isHeld() bool { return s.holder != "" && time.Now().Before(s.expiry) }
 
+func (s *fakeState) clusterOf(node string) string {
+	if node == s.foreignNode {
+		return "foreign"
+	}
+	return s.id
+}
+
 // received returns the requests with this action.
 func (f *fakeCluster) received(action string) []fakeRequest {
 	return slices.DeleteFunc(slices.Clone(f.state().requests), func(r fakeRequest) bool { return r.action != action })
@@ -177,7 +185,7 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if s.sendsHints {
 		w.WriteHeader(http.StatusEarlyHints)
 	}
-	w.Header().Set("Holdfast-Cluster", s.id)
+	w.Header().Set("Holdfast-Cluster", s.clusterOf(r.node))
 	w.Header().Set("Holdfast-Members", s.members)
 	w.Header().Set("Holdfast-Leader", s.leader)
 	w.Header().Set("Retry-After", s.retryAfter)
@@ -206,7 +214,7 @@ func (f *fakeCluster) respond(req *http.Request, r fakeRequest) (status int, bod
 			return status, body
 		}
 	}
-	if cluster := req.Header.Get("Holdfast-Cluster"); cluster != "" && cluster != s.id {
+	if cluster := req.Header.Get("Holdfast-Cluster"); cluster != "" && cluster != s.clusterOf(r.node) {
 		return http.StatusMisdirectedRequest, problem("wrong_cluster", "")
 	}
 	if r.isStream() && s.servesStreams {

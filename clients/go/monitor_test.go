@@ -311,3 +311,39 @@ func TestClientThatOnlyWatchesLearnsNewMembers(t *testing.T) {
 		wantEqual(t, "endpoints", c.transport.router.endpointCount(), 4)
 	})
 }
+
+func TestStreamAtANodeOfAnotherClusterCostsNoLock(t *testing.T) {
+	for _, action := range []string{"notices", "events"} {
+		simulateStreams(t, func(t *testing.T, f *fakeCluster) {
+			f.change(func(s *fakeState) { s.members, s.leader = "http://a,http://b", "http://b" })
+			c := f.client(Config{}, "a")
+			lock := acquire(t, c)
+			f.change(func(s *fakeState) { s.foreignNode, s.servesStreams = "a", action == "notices" })
+			if action == "events" {
+				advance(2 * monitorDelay) // The monitor gives up.
+				f.change(func(s *fakeState) { s.servesStreams = true })
+				startWatcher(c.Watch(t.Context(), "lock"))
+			}
+			advance(30 * time.Second)
+			wantText(t, f.nodesOf(action), "a")
+			wantErr(t, lock.Release(), nil)
+		})
+	}
+}
+
+func TestClientThatOnlyReadsStreamsFollowsAReplacedCluster(t *testing.T) {
+	for _, hasListener := range []bool{true, false} {
+		simulateNotices(t, func(t *testing.T, f *fakeCluster) {
+			if hasListener {
+				f.client(new(eventLog).config(), "a")
+			} else {
+				startWatcher(f.client(Config{}, "a").Watch(t.Context(), "lock"))
+			}
+			stream := f.stream()
+			f.change(func(s *fakeState) { s.id = "second" })
+			stream.end()
+			advance(time.Minute)
+			wantEqual(t, "cluster", f.stream().header.Get("Holdfast-Cluster"), "second")
+		})
+	}
+}

@@ -150,6 +150,12 @@ func (r *router) learn(endpoint string, header http.Header) (cluster string, ok 
 	return cluster, true
 }
 
+// isForeign reports whether a response names another cluster than the one in use.
+func (r *router) isForeign(header http.Header) bool {
+	named, current := header.Get("Holdfast-Cluster"), r.clusterID()
+	return named != "" && current != "" && named != current
+}
+
 // changeLeader follows a notice from one endpoint, and makes the calls at the former leader hedge.
 func (r *router) changeLeader(former, address string, source *pool) {
 	r.mu.Lock()

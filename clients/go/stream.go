@@ -25,6 +25,9 @@ type stream struct {
 	patience time.Duration // how long to wait for a connection, and then for the first event
 	// followsRotation says that a denial is final, even if there are newer credentials.
 	followsRotation bool
+	// isLastResort says that all endpoints have failed. Any other stream must not make the
+	// router switch clusters, which would end the leases that the other nodes still renew.
+	isLastResort bool
 	// onEvent ends the stream by returning an error. Nothing is read until it returns.
 	onEvent func(streamEvent) error
 }
@@ -48,6 +51,9 @@ func (t *transport) readStream(ctx context.Context, s stream) report {
 	defer silence.Stop()
 	var failure report
 	err = conn.roundTrip(reading, httpReq, func(raw *http.Response) error {
+		if !s.isLastResort && t.router.isForeign(raw.Header) {
+			return errForeign
+		}
 		if _, isOurs := t.router.learn(s.pool.endpoint, raw.Header); !isOurs {
 			return errForeign
 		}

@@ -36,6 +36,7 @@ func (s *subscription) read(ctx context.Context, query string, onEvent func(stre
 		path:            "/v1/events?" + query,
 		patience:        min(maxPatience<<min(s.interruption.retries, 3), silenceMax),
 		followsRotation: s.interruption.hasRotated,
+		isLastResort:    len(s.interruption.failures) >= s.router.endpointCount(),
 		onEvent: func(event streamEvent) error {
 			err := onEvent(event)
 			if err == nil && event.name != "dropped" {
