@@ -197,8 +197,11 @@ func (c *call) delayAfter(report report) time.Duration {
 		// The other endpoints have not asked for a pause, and may work again at any moment.
 		pause = min(pause, time.Second)
 	}
-	// The next round skips an endpoint that was left early, whose attempt may still succeed.
-	c.tried = slices.DeleteFunc(c.tried, func(p *pool) bool { return !c.failures[p.endpoint].isEarly })
+	// The next round skips an endpoint that was left early, while its attempt may still succeed.
+	c.tried = slices.DeleteFunc(c.tried, func(p *pool) bool {
+		failure := c.failures[p.endpoint]
+		return !failure.isEarly || !slices.Contains(c.open, failure.attempt)
+	})
 	c.pause, c.busy = 0, 0
 	c.rounds++
 

@@ -109,3 +109,18 @@ func TestCallWaitsForAnElectionAwayFromTheSilentLeader(t *testing.T) {
 		wantEqual(t, "attempts at the silent node", strings.Count(f.nodesOf("acquire"), "a"), 1)
 	})
 }
+
+func TestCallReturnsToANodeThatClosesTheConnectionAfterAnEarlyHedge(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a", "down")
+		lock := acquire(t, c)
+		f.fail(0, "", always)
+		released := inBackground(lock.Release)
+		advance(2 * firstHedgeMin)
+		f.heal()
+		for _, conn := range f.state().conns {
+			conn.Close()
+		}
+		wantErr(t, <-released, nil)
+	})
+}
