@@ -71,6 +71,12 @@ func (r report) isDefinite() bool {
 		errors.Is(r.err, errTooLarge)
 }
 
+// isBlockedCheck reports whether a gateway lacks the route of a health check. That says nothing
+// about the cluster or the connection.
+func (r report) isBlockedCheck() bool {
+	return r.request.isHealthCheck && errors.Is(r.err, errGateway) && r.status < http.StatusInternalServerError
+}
+
 // send makes an attempt. If that is late, it calls onLate and keeps waiting.
 func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) report {
 	req, p := a.request, a.pool
@@ -134,7 +140,7 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 	// A gateway that limits its clients would reject a new connection too. Only a
 	// lease is worth the try, in case one of several gateways is down.
 	isLimited := r.retryAfter > 0 && errors.Is(r.err, errGateway) && !a.claim.isUrgent
-	if !r.isDefinite() && !isLimited && !errors.Is(r.err, errSilent) {
+	if !r.isDefinite() && !isLimited && !r.isBlockedCheck() && !errors.Is(r.err, errSilent) {
 		p.doubt(route, !errors.Is(r.err, errStale))
 	}
 	if r.isDefinite() && !req.isHealthCheck {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -49,8 +48,8 @@ func (t *transport) do(ctx context.Context, req *request) (*response, error) {
 			t.router.replace(first.pool, report.pool)
 			return report.resp, report.err
 		}
-		if req.isHealthCheck && errors.Is(report.err, errGateway) && report.status < http.StatusInternalServerError {
-			return nil, report.err // That says nothing about the cluster.
+		if report.isBlockedCheck() {
+			return nil, report.err
 		}
 		if denial := c.record(report); denial != nil {
 			return nil, denial

@@ -184,6 +184,18 @@ func TestElectionAndAGatewayThatBlocksHealthChecksAreNoOutage(t *testing.T) {
 	})
 }
 
+func TestBlockedHealthChecksLeaveRenewalsTheirConnection(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		f.fail(http.StatusForbidden, "", func(r fakeRequest) bool { return r.action == "readyz" })
+		lock := acquire(t, f.client(new(eventLog).config(), "a"))
+		advance(time.Minute)
+		opened := len(f.state().conns)
+		advance(5 * time.Minute)
+		wantEqual(t, "further connections", len(f.state().conns)-opened, 0)
+		wantErr(t, lock.Release(), nil)
+	})
+}
+
 func TestIsReachableAsksTheCluster(t *testing.T) {
 	simulateStreams(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client(Config{}, "a", "b")
