@@ -68,7 +68,7 @@ final class LeaderObserver {
   private void follow(Pool pool) throws StreamException, InterruptedException {
     Request request = Request.get("/v1/events?state=false&lock=" + Names.encode(name));
     try (var stream = new StreamReader(engine.transport, pool, supervisor.stopping)) {
-      stream.open(request, "", StreamReader.SILENCE_MAX_MS);
+      stream.open(request, "", StreamReader.SILENCE_MAX_MS, /* isLastResort= */ false);
       long readAt = refresh().sentAt();
       while (true) {
         String type = stream.next().type();

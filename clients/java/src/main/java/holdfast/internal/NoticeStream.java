@@ -41,7 +41,7 @@ final class NoticeStream {
 
   private void run() {
     try (var reader = new StreamReader(transport, pool, closed)) {
-      reader.open(Request.get("/v1/notices"), "", OPEN_TIMEOUT_MS);
+      reader.open(Request.get("/v1/notices"), "", OPEN_TIMEOUT_MS, /* isLastResort= */ false);
       boolean isOpen = true;
       while (isOpen) {
         EventParser.Event notice = reader.next();

@@ -74,6 +74,11 @@ final class Router {
     return !former.isEmpty() && !former.equals(cluster);
   }
 
+  /** Returns whether a response names another cluster than the one in use. */
+  boolean isForeign(HttpReply reply) {
+    return !cluster.isEmpty() && hasReplaced(reply.header("Holdfast-Cluster"));
+  }
+
   int size() {
     return pools.size();
   }

@@ -36,12 +36,14 @@ final class StreamReader implements AutoCloseable {
    *
    * @param cursor the ID after which the request resumes, or empty
    * @param timeoutMs limits each step up to the first event
+   * @param isLastResort whether all endpoints have failed. Any other stream must not make the
+   *     router switch clusters, which would end the leases that the other nodes still renew.
    */
-  void open(Request request, String cursor, int timeoutMs)
+  void open(Request request, String cursor, int timeoutMs, boolean isLastResort)
       throws StreamException, InterruptedException {
     Connection.Stream stream = send(request, timeoutMs);
     HttpReply reply = stream.reply();
-    if (!transport.threads.loop().call(() -> transport.router.learnCluster(endpoint, reply))) {
+    if (!transport.threads.loop().call(() -> learnCluster(reply, isLastResort))) {
       throw new StreamException(Kind.DECLINED, Router.OTHER_CLUSTER);
     }
     if (!reply.isEventStream()) {
@@ -76,6 +78,12 @@ final class StreamReader implements AutoCloseable {
     } catch (IOException e) {
       throw fail(Kind.UNREACHABLE, e);
     }
+  }
+
+  /** Returns whether the response comes from the cluster in use. */
+  private boolean learnCluster(HttpReply reply, boolean isLastResort) {
+    Router router = transport.router;
+    return (isLastResort || !router.isForeign(reply)) && router.learnCluster(endpoint, reply);
   }
 
   private StreamException fail(Kind kind, IOException cause) {

@@ -91,7 +91,7 @@ final class Watcher {
     int timeoutMs =
         interruption.isFirstRound ? FIRST_ROUND_TIMEOUT_MS : StreamReader.SILENCE_MAX_MS;
     try (var stream = new StreamReader(engine.transport, pool, supervisor.stopping)) {
-      stream.open(query.toRequest(cursor), cursor, timeoutMs);
+      stream.open(query.toRequest(cursor), cursor, timeoutMs, !interruption.isFirstRound);
       while (true) {
         EventParser.Event event = stream.next();
         if (supervisor.stopping.isCanceled()) {

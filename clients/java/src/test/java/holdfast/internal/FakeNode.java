@@ -55,6 +55,7 @@ final class FakeNode implements AutoCloseable {
 
   private final Map<String, HttpHandler> handlers = new ConcurrentHashMap<>();
   private final Queue<String> requestedPaths = new ConcurrentLinkedQueue<>();
+  private final Map<String, String> headers = new ConcurrentHashMap<>();
   private final HttpServer server;
 
   FakeNode() throws IOException {
@@ -69,6 +70,11 @@ final class FakeNode implements AutoCloseable {
 
   Settings settings() {
     return new Settings(Map.of("HOLDFAST_ENDPOINTS", url()));
+  }
+
+  /** Adds a header to all further responses. */
+  void setHeader(String name, String value) {
+    headers.put(name, value);
   }
 
   void respond(String path, String body) {
@@ -107,6 +113,7 @@ final class FakeNode implements AutoCloseable {
     String path = http.getRequestURI().getPath();
     HttpHandler handler = handlers.get(path);
     requestedPaths.add(path);
+    headers.forEach(http.getResponseHeaders()::set);
     if (handler == null) {
       new Exchange(http).reject(404, "not_found");
     } else {
