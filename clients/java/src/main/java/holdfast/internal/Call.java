@@ -270,7 +270,9 @@ final class Call {
     }
     if (failure.kind() != Kind.STALE && failure.kind() != Kind.DENIED) {
       failingSince = Math.min(failingSince, transport.clock.now() - attempt.overdueMs());
-      transport.monitor.reachability.noteFailure(failingSince, failures::toString);
+      if (failures.endpointCount() * 2 > transport.router.size()) {
+        transport.monitor.reachability.noteFailure(failingSince, failures::toString);
+      }
     }
     if (attempt == current) {
       attemptAfter(failure.kind() == Kind.STALE ? 0 : advanceRound(attempt, failure));

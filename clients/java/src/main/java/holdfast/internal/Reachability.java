@@ -65,7 +65,7 @@ final class Reachability {
     }
   }
 
-  /** Follows each failed or late attempt of a call. */
+  /** Follows each failed or late attempt of a call that most endpoints have failed. */
   void noteFailure(long failingSince, Supplier<String> causes) {
     long now = clock.now();
     checkedAt = now;

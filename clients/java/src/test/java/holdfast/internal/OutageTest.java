@@ -86,8 +86,30 @@ class OutageTest extends VirtualTimeFixture {
     nowMs.set(2000);
     onLoop(reachability::noteSuccess);
     nowMs.set(4999);
-    engine.loop.execute(() -> reachability.noteFailure(0, () -> "a cause"));
-    assertFalse(onLoop(reachability::noteSuccess));
+    boolean hasEndedAnOutage =
+        onLoop(() -> {
+          reachability.noteFailure(0, () -> "a cause");
+          return reachability.noteSuccess();
+        });
+    assertFalse(hasEndedAnOutage);
+  }
+
+  @Test
+  void frozenMinorityIsNoOutage() throws Exception {
+    try (var log = new LogCapture()) {
+      startClient(new Settings(Map.of()), 5);
+      BlockingQueue<Exchange> first = called.intercept("/v1/locks/a");
+      BlockingQueue<Exchange> second = other.intercept("/v1/locks/a");
+      nodes.get(2).respond("/v1/locks/a", "{holders: []}");
+      Future<?> read = NodeFixture.inThread(() -> client.inspect("a"));
+      first.take();
+      advance(2000);
+      second.take();
+      advance(2000);
+      read.get();
+      engine.log.flush();
+      assertEquals(0, log.count("the cluster is unavailable"));
+    }
   }
 
   @Test

@@ -1,8 +1,13 @@
 package holdfast.internal;
 
+import static java.util.Objects.requireNonNull;
+
 import holdfast.HoldfastClient;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -13,9 +18,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.AfterEach;
 
-/**
- * Gives a test a client of two fake nodes, with real sockets and a clock that the test advances.
- */
+/** Gives a test a client of fake nodes, with real sockets and a clock that the test advances. */
 @SuppressWarnings("NullAway.Init") // Each test begins with startClient.
 abstract class VirtualTimeFixture {
   /** The node at which calls start. */
@@ -25,6 +28,9 @@ abstract class VirtualTimeFixture {
   Engine engine;
   HoldfastClient client;
 
+  /** In the order in which the first call tries them. */
+  final List<FakeNode> nodes = new ArrayList<>();
+
   final AtomicLong nowMs = new AtomicLong();
 
   void startClient() throws IOException {
@@ -32,20 +38,32 @@ abstract class VirtualTimeFixture {
   }
 
   void startClient(Settings settings) throws IOException {
-    var first = new FakeNode();
-    var second = new FakeNode();
+    startClient(settings, 2);
+  }
+
+  void startClient(Settings settings, int nodeCount) throws IOException {
+    Map<String, FakeNode> byUrl = new HashMap<>();
+    while (byUrl.size() < nodeCount) {
+      var node = new FakeNode();
+      byUrl.put(node.url(), node);
+    }
     var clock = new Clock(nowMs::get, nowMs::get, OptionalLong::empty);
-    engine = new Engine(settings.endpoints(List.of(first.url(), second.url())), clock);
+    engine = new Engine(settings.endpoints(byUrl.keySet()), clock);
     client = new DefaultClient(engine);
-    called = calledUrl().equals(first.url()) ? first : second;
-    other = called.equals(first) ? second : first;
+    Set<Pool> tried = new HashSet<>();
+    while (tried.size() < nodeCount) {
+      Pool pool = onLoop(() -> engine.transport.router.pick(tried));
+      tried.add(pool);
+      nodes.add(requireNonNull(byUrl.get(pool.endpoint.toString())));
+    }
+    called = nodes.get(0);
+    other = nodes.get(1);
   }
 
   @AfterEach
   void stopClient() {
     client.closeWithin(Duration.ZERO);
-    called.close();
-    other.close();
+    nodes.forEach(FakeNode::close);
   }
 
   String calledUrl() {
