@@ -50,6 +50,20 @@ final class Threads {
     return priority == Priority.RENEWAL ? renewals : requests;
   }
 
+  /**
+   * Returns whether the current thread is virtual, and frees its carrier while it waits. In a
+   * static initializer or below native code it does not, and could wait forever for an attempt that
+   * needs that carrier.
+   */
+  static boolean canLeaveCarrier() {
+    return Thread.currentThread().isVirtual()
+        && StackWalker.getInstance().walk(frames -> frames.noneMatch(Threads::pinsCarrier));
+  }
+
+  private static boolean pinsCarrier(StackWalker.StackFrame frame) {
+    return frame.isNativeMethod() || frame.getMethodName().equals("<clinit>");
+  }
+
   /** Runs the I/O of a virtual caller. The task must end when its connection is closed. */
   void startVirtual(Runnable task) {
     Thread.ofVirtual().name("holdfast-request").inheritInheritableThreadLocals(false).start(task);

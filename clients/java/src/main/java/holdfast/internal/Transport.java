@@ -69,6 +69,7 @@ final class Transport {
 
   /** Starts a call, which is retried until it has a definite response or the time is up. */
   Call send(Request request, long timeoutMs) {
+    request.noteCaller();
     var call = new Call(this, request, clock.now() + timeoutMs, sequence.incrementAndGet());
     threads
         .loop()

@@ -41,9 +41,19 @@ class VirtualThreadTest extends NodeFixture {
 
   @Test
   void platformThreadsDoNotDependOnCarriers() throws Exception {
-    Process program = startProgram(StarvedProgram.class);
+    assertEquals("locked\n", outputOf(StarvedProgram.class));
+  }
+
+  @Test
+  void virtualThreadThatPinsTheOnlyCarrierGetsItsLock() throws Exception {
+    assertEquals("true\n", outputOf(PinnedProgram.class));
+  }
+
+  private String outputOf(Class<?> main) throws Exception {
+    Process program = startProgram(main);
     try {
-      assertEquals("locked\n", new String(program.getInputStream().readAllBytes(), UTF_8));
+      program.waitFor(); // The test's timeout could not interrupt a read.
+      return new String(program.getInputStream().readAllBytes(), UTF_8);
     } finally {
       program.destroyForcibly();
     }
@@ -51,6 +61,29 @@ class VirtualThreadTest extends NodeFixture {
 
   private static boolean isInAttempt(StackTraceElement[] stack) {
     return Arrays.stream(stack).anyMatch(frame -> frame.getClassName().endsWith(".Attempt"));
+  }
+
+  /** Takes a lock in a static initializer, in which a virtual thread cannot leave its carrier. */
+  static final class PinnedProgram {
+    private static String endpoint = "";
+
+    private static final class Singleton {
+      static final boolean HAS_RUN = migrate();
+    }
+
+    public static void main(String[] args) throws InterruptedException {
+      System.setProperty("jdk.virtualThreadScheduler.parallelism", "1");
+      endpoint = args[0];
+      Thread.startVirtualThread(() -> System.out.println(Singleton.HAS_RUN)).join();
+    }
+
+    private static boolean migrate() {
+      try (var client = HoldfastClient.builder().endpoints(endpoint).build()) {
+        return client.mutex("pinned").tryRunLocked(_ -> {});
+      } catch (InterruptedException e) {
+        throw new IllegalStateException(e);
+      }
+    }
   }
 
   /** Takes a lock while more virtual calls than a lane admits wait for the only carrier. */
