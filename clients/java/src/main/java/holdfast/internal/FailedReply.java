@@ -38,7 +38,7 @@ record FailedReply(HttpReply reply, Request request, Endpoint endpoint) {
       message += "; " + Tls.CLIENT_CERTIFICATE_ADVICE;
     }
     var error = new HoldfastException("bad_answer", message);
-    boolean isBlocked = request.mayBeBlocked && status < 500 && status != 408 && status != 429;
+    boolean isBlocked = request.isHealthCheck && status < 500 && status != 408 && status != 429;
     return new Failure(isBlocked ? Kind.REJECTED : Kind.UNKNOWN, error, reply.retryAfterMs(60_000));
   }
 

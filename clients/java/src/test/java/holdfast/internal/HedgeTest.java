@@ -1,6 +1,7 @@
 package holdfast.internal;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.internal.FakeNode.Exchange;
 import java.io.IOException;
@@ -65,6 +66,17 @@ class HedgeTest extends VirtualTimeFixture {
     advance(5000);
     completeCallAfter(10);
     assertEquals(500, onLoop(engine.transport.responseTimes::firstHedgeMs));
+  }
+
+  @Test
+  void readinessProbesDoNotHideASlowCluster() throws Exception {
+    called.respond("/readyz", "{ready: true}");
+    completeCallAfter(600);
+    for (int count = 0; count < 3; count++) {
+      advance(5000);
+      assertTrue(client.isReachable());
+    }
+    assertHedgesAfter(1800, startCall(Priority.ORDINARY));
   }
 
   private Call send(Priority priority) {
