@@ -3,8 +3,8 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { cpSync, existsSync, realpathSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 
-/** The oldest major version of Node.js that still gets security updates. */
-const majorMin = 22
+/** The oldest major version of Node.js on which a node starts. */
+const majorMin = 26
 /** The shared libraries of the packages that deploy/debian/control depends on. */
 const systemLibrary = /^(ld-linux.*|lib(c|m|dl|rt|pthread|atomic|gcc_s|stdc\+\+))\.so/
 
@@ -13,7 +13,8 @@ export function findRuntime(program) {
   const advice = 'Unpack a release with long-term support from nodejs.org, and name its bin/node with --node'
   const version = spawnSync(resolve(program), ['--version'], { encoding: 'utf8' }).stdout?.trim() ?? ''
   if (!/^v\d+\./.test(version)) throw new Error(`${program} is not a Node.js that runs here. ${advice}`)
-  if (parseInt(version.slice(1)) < majorMin) throw new Error(`Node.js ${version} gets no security updates. ${advice}`)
+  if (parseInt(version.slice(1)) < majorMin)
+    throw new Error(`Node.js ${majorMin} or later is required, but found ${version}. ${advice}`)
 
   const path = realpathSync(program)
   const prefix = resolve(path, '../..')

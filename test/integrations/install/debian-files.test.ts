@@ -63,6 +63,14 @@ t.test('systemd restarts a node only after exits that may be transient', async (
   )
 })
 
+t.test('the package rejects a Node.js that is too old to run a node', async (t) => {
+  const required = Number(JSON.parse(readFileSync(`${root}package.json`, 'utf8')).engines.node.replace('>=', ''))
+  const older = `v${required - 1}.99.0`
+  const node = join(temporaryDirectory(t), 'node')
+  writeFileSync(node, `#!/bin/sh\necho ${older}`, { mode: 0o755 })
+  t.throws(() => findRuntime(node), new RegExp(`^Node.js ${required} or later is required, but found ${older}`))
+})
+
 t.test('the package accepts a Node.js that needs libatomic, as version 26 does, and depends on it', async (t) => {
   const directory = temporaryDirectory(t)
   const addProgram = (name: string, output: string) =>

@@ -146,7 +146,7 @@ t.test('packaging fails with an unsupported Node.js', async (t) => {
   await hostShell(`cd '${packages}'; printf '#!/bin/sh\\necho v18.20.4' >old; chmod +x old`)
   await t.rejects(
     hostShell(`node scripts/pack/debian.mjs --node '${packages}/old'`),
-    /v18.20.4 gets no security updates/,
+    /Node.js 26 or later is required, but found v18.20.4/,
   )
   await t.rejects(hostShell(`node scripts/pack/debian.mjs --node '${packages}'`), /is not a Node.js that runs here/)
 })
