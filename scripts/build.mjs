@@ -1,5 +1,6 @@
 // The steps of a build. None checks types, which is left to `npm run lint`.
-import { compileModules, removeOrphans } from './pack/modules.mjs'
+import { rmSync } from 'node:fs'
+import { compileModules, hasAllDeclarations, removeOrphans } from './pack/modules.mjs'
 import { bundlePrograms } from './pack/program-bundles.mjs'
 import { unlessUpToDate } from './pack/stamps.mjs'
 import { runOrExit } from './programs.mjs'
@@ -19,7 +20,9 @@ export function buildPrograms() {
 
 /** Writes the type declarations, which the packages and the reference pages need. */
 export function buildDeclarations() {
-  return unlessUpToDate({ name: 'declarations', inputs, outputs: /\.d\.ts$/ }, () =>
-    runOrExit(process.execPath, [compiler, '-p', 'tsconfig.package.json'], 'tsc'),
-  )
+  return unlessUpToDate({ name: 'declarations', inputs, outputs: /\.d\.ts$/ }, () => {
+    // The incremental compiler does not write a file again that it believes to exist.
+    if (!hasAllDeclarations()) rmSync('build/package.tsbuildinfo', { force: true })
+    runOrExit(process.execPath, [compiler, '-p', 'tsconfig.package.json'], 'tsc')
+  })
 }

@@ -33,6 +33,10 @@ export function removeOrphans() {
   }
 }
 
+export function hasAllDeclarations() {
+  return allSources().every((source) => existsSync(join('build', source.replace(/\.ts$/, '.d.ts'))))
+}
+
 /** @returns {string[]} */
 function allSources() {
   const files = readdirSync('src', { recursive: true }).map((file) => join('src', file))

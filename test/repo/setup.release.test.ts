@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import {
   appendFileSync,
   cpSync,
+  existsSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -46,6 +47,18 @@ t.test('a file that a killed build has truncated is written again', async (t) =>
   truncateSync(file, 100)
   t.match(setUp(), { status: 0 })
   t.ok(readFileSync(file).equals(complete))
+})
+
+t.test('a module that returns after a change of branch gets its declaration again', async (t) => {
+  const source = join(cwd, 'src/base/of-one-branch.ts')
+  const text = 'export const answer = 42\n'
+  writeFileSync(source, text)
+  t.match(setUp(), { status: 0 })
+  rmSync(source)
+  t.match(run('node', 'scripts/setup.mjs', '--for-cluster'), { status: 0 })
+  writeFileSync(source, text)
+  t.match(setUp(), { status: 0 })
+  t.ok(existsSync(join(cwd, 'build/src/base/of-one-branch.d.ts')))
 })
 
 t.test('a type error fails no build, because the linter reports it', async (t) => {
