@@ -7,8 +7,11 @@ import type { Test } from 'tap'
 import { root } from '../support/checkout.ts'
 import { RunningProcess } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
+import { read } from '../support/sources.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { node } from './run-node.ts'
+
+const { engines, scripts } = JSON.parse(read('package.json'))
 
 function createCheckout(t: Test) {
   const cwd = temporaryDirectory(t)
@@ -58,11 +61,13 @@ function createClusterCheckout(t: Test) {
   for (const name of ['server', 'bundler', 'tester']) {
     const directory = temporaryDirectory(t)
     mkdirSync(join(directory, 'package'))
-    writeFileSync(join(directory, 'package/package.json'), JSON.stringify({ name, version: '1.0.0' }))
-    writeFileSync(join(directory, 'package/index.js'), '')
+    const bin = name === 'tester' ? { tsc: 'index.js', oxlint: 'index.js', oxfmt: 'index.js' } : {}
+    writeFileSync(join(directory, 'package/package.json'), JSON.stringify({ name, version: '1.0.0', bin }))
+    writeFileSync(join(directory, 'package/index.js'), `#!/usr/bin/env node\nconsole.log('${name} ran')\n`)
     execFileSync('tar', ['-czf', join(cwd, `${name}.tgz`), 'package'], { cwd: directory })
   }
   const manifest = {
+    scripts: { lint: scripts.lint, format: scripts.format },
     workspaces: ['scripts/pack'],
     dependencies: { server: 'file:server.tgz' },
     devDependencies: { tester: 'file:tester.tgz' },
@@ -77,7 +82,7 @@ function createClusterCheckout(t: Test) {
     'export function buildPrograms() {}\nexport function buildDeclarations() {}',
   )
   t.match(setUp({}, '--for-cluster'), { status: 0 })
-  return { cwd, setUp, packages: join(cwd, 'node_modules') }
+  return { cwd, env, setUp, packages: join(cwd, 'node_modules') }
 }
 
 t.test(
@@ -95,6 +100,26 @@ t.test(
       t.match(setUp({}, flag), { status: 0, stderr: /^$/ }, `${flag} installs nothing more`)
   },
 )
+
+for (const script of ['lint', 'format'])
+  t.test(`npm run ${script} installs its tools in a checkout that has only run a cluster`, async (t) => {
+    const { cwd, env } = createClusterCheckout(t)
+    t.match(spawnSync('npm', ['run', script], { cwd, env, encoding: 'utf8' }), { status: 0, stdout: /^tester ran$/m })
+  })
+
+t.test('npm test and npm run build name the required Node.js before they load anything else', async (t) => {
+  const { cwd, env } = createCheckout(t)
+  const required = Number(engines.node.replace('>=', ''))
+  const older = `${required - 1}.99.0`
+  writeFileSync(join(cwd, 'older.cjs'), `Object.defineProperty(process.versions, 'node', { value: '${older}' })`)
+  for (const file of ['setup.mjs', 'test/main.mjs']) writeFileSync(join(cwd, 'scripts', file), 'newer syntax')
+  const options = { cwd, env: { ...env, NODE_OPTIONS: '--require=./older.cjs' }, encoding: 'utf8' } as const
+  for (const script of [scripts.test, scripts.build])
+    t.match(spawnSync('sh', ['-c', script], options), {
+      status: 2,
+      stderr: new RegExp(`^Node.js ${required} or later is required, but found ${older}\n$`),
+    })
+})
 
 t.test('a package that a killed installation has partly extracted is installed again', async (t) => {
   const { setUp, packages } = createClusterCheckout(t)
