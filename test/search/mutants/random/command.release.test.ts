@@ -10,14 +10,14 @@ function measure(...flags: string[]) {
 const sample = ['--random', '4', '--seed', '1', '--modules', 'src/lockfsm/collections/fifo.ts']
 
 t.test('the command prints each kill and the score', async (t) => {
-  const { status, stdout, stderr } = measure(...sample, '--tests', 'lockfsm/collections/fifo.test.ts')
+  const { status, stdout, stderr } = measure(...sample, '--tests', 'modules/lockfsm/collections/fifo.test.ts')
   t.equal(status, 0, stderr)
   t.match(stdout, /^killed \w+ src\/lockfsm\/collections\/fifo\.ts:\d+ by .*fifo\.test\.ts/m)
   t.match(stdout, /^The tests killed [1-4] of 4 mutants .* with the seed 1 /m)
 })
 
 t.test('survivors are listed with their lines, and do not fail the run', async (t) => {
-  const { status, stdout, stderr } = measure(...sample, '--tests', 'lockfsm/dedup/request-id-filter.test.ts')
+  const { status, stdout, stderr } = measure(...sample, '--tests', 'modules/lockfsm/dedup/request-id-filter.test.ts')
   t.equal(status, 0, stderr)
   t.equal(stdout.match(/^not reached \w+ src\/lockfsm\/collections\/fifo\.ts:[1-9]\d* `/gm)?.length, 4)
   t.match(stdout, 'The tests killed 0 of 4 mutants')
