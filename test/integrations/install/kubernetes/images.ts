@@ -49,10 +49,8 @@ export async function buildImages(namespaces: Namespaces, { aliases = [], releas
     },
   ]
   if (release !== undefined) {
-    // As in the cache, the release finds the packages of this checkout in a parent directory.
     await namespaces.shell(`mkdir -p images/released/opt; cd images/released/opt
-      cp -r '${release}' holdfast; chmod +x holdfast/build/bundled/cli/main.js
-      cp -rl ../../current/opt/holdfast/node_modules .`)
+      cp -r '${release}' holdfast; chmod +x holdfast/build/bundled/cli/main.js`)
     images.push({ names: [holdfastImage('released')], layers: ['system', 'released'], settings: imageSettings })
   }
   await writeArchive(namespaces, images)
