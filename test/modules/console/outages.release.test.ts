@@ -33,7 +33,7 @@ t.test('every page reports a quarantine until it ends', async (t) => {
   t.teardown(() => cluster.stop())
   const [url = ''] = cluster.endpoints
   const page = await open(t, browser, `${url}/#/locks`)
-  // An in-process cluster cannot be restored. cluster/recovery.release.test.ts checks this field on one that was.
+  // An in-process cluster cannot be restored. system/cluster/recovery.release.test.ts checks this field on one that was.
   const view = {
     ...(await call(`${url}/v1/cluster`, { method: 'GET' })).body,
     quarantine: { remainingMs: 300_000, allLocksMs: 300_000, scopes: [] },

@@ -1,5 +1,5 @@
 // A property test of the scheduler's decision, with a model in place of the cluster. It plays many more histories than
-// client/features/schedule-faults.slow.test.ts, which runs the real client.
+// modules/client/features/schedule-faults.slow.test.ts, which runs the real client.
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { closeRun, decide, initialProgress } from '../../../src/scheduling/jobs/decision.ts'

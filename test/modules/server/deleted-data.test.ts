@@ -1,4 +1,4 @@
-// Tests the marker of deleted data on real files. cluster/deleted-data.process.test.ts tests it with a running node.
+// Tests the marker of deleted data on real files. system/cluster/deleted-data.process.test.ts tests it with a running node.
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

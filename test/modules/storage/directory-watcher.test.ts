@@ -1,4 +1,4 @@
-// Deletes, replaces and moves the files of open stores. cluster/deleted-data.process.test.ts tests how a node then exits.
+// Deletes, replaces and moves the files of open stores. system/cluster/deleted-data.process.test.ts tests how a node then exits.
 import { EventEmitter, once } from 'node:events'
 import {
   copyFileSync,

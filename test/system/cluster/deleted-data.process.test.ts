@@ -1,4 +1,4 @@
-// Deletes the data of a running node. storage/directory-watcher.test.ts tests which changes count as a loss.
+// Deletes the data of a running node. modules/storage/directory-watcher.test.ts tests which changes count as a loss.
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

@@ -1,4 +1,4 @@
-// Tests the offline backup and the quarantine of a restore with real processes. chaos/members/quorum-loss.ts follows the
+// Tests the offline backup and the quarantine of a restore with real processes. search/chaos/members/quorum-loss.ts follows the
 // whole runbook of `holdfast recover`.
 import { join } from 'node:path'
 import t from 'tap'

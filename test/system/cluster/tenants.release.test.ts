@@ -1,5 +1,5 @@
 // One identity leaks connections and waiters on every transport of a real node with TLS and little memory, while another
-// keeps acquiring on all of them. service/tenants.slow.test.ts covers the resources that do not depend on the transport.
+// keeps acquiring on all of them. modules/service/tenants.slow.test.ts covers the resources that do not depend on the transport.
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createConnection } from 'node:net'
