@@ -225,6 +225,8 @@ function loadOnDemand(bundler) {
  */
 function leaveOutPackages(bundler) {
   const bundled = ['msgpackr/pack', '@fastify/swagger', 'jsonc-parser', 'fastest-levenshtein']
+  // `debug` uses this package if it is installed, which it is only with the development packages.
+  bundler.onResolve({ filter: /^supports-color$/ }, () => ({ external: true }))
   bundler.onResolve({ filter: /^[^.]/ }, ({ kind, path, importer }) => {
     const isFromSource = kind !== 'entry-point' && importer.endsWith('.ts')
     return isFromSource && !bundled.includes(path) ? { path, external: true } : undefined
