@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// firstHedgeMin is about as long as the election that replaces a silent leader.
-	firstHedgeMin = 500 * time.Millisecond
+	// firstHedgeFloor is about as long as the election that replaces a silent leader.
+	firstHedgeFloor = 500 * time.Millisecond
 	// firstHedgeFactor is how many times slower than any recent response an attempt must be.
 	firstHedgeFactor   = 4
 	responseTimeWindow = 5 * time.Second
@@ -50,7 +50,7 @@ func (r *responseTimes) firstHedge() time.Duration {
 	if windows == nil {
 		return maxPatience
 	}
-	return max(firstHedgeFactor*max(windows.current, windows.previous), firstHedgeMin)
+	return max(firstHedgeFactor*max(windows.current, windows.previous), firstHedgeFloor)
 }
 
 // hedgeEarly calls hedge before the attempt is late, if its node has fallen silent. A node that

@@ -23,7 +23,7 @@ func TestNewCallLeavesASilentNodeEarly(t *testing.T) {
 		f.fail(0, "", at("a"))
 		began := time.Now()
 		wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
-		wantEqual(t, "time", time.Since(began), firstPoll+firstHedgeMin)
+		wantEqual(t, "time", time.Since(began), firstPoll+firstHedgeFloor)
 	})
 }
 
@@ -33,7 +33,7 @@ func TestReleaseLeavesASilentNodeEarly(t *testing.T) {
 		f.fail(0, "", at("a"))
 		began := time.Now()
 		wantErr(t, lock.Release(), nil)
-		wantEqual(t, "time", time.Since(began), firstHedgeMin)
+		wantEqual(t, "time", time.Since(began), firstHedgeFloor)
 	})
 }
 
@@ -76,7 +76,7 @@ func TestFirstHedgeFollowsAClusterThatTurnsSlowAndRecovers(t *testing.T) {
 			advance(responseTimeWindow)
 			wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
 		}
-		wantEqual(t, "first hedge", c.transport.responseTimes.firstHedge(), firstHedgeMin)
+		wantEqual(t, "first hedge", c.transport.responseTimes.firstHedge(), firstHedgeFloor)
 	})
 }
 
@@ -116,7 +116,7 @@ func TestCallReturnsToANodeThatClosesTheConnectionAfterAnEarlyHedge(t *testing.T
 		lock := acquire(t, c)
 		f.fail(0, "", always)
 		released := inBackground(lock.Release)
-		advance(2 * firstHedgeMin)
+		advance(2 * firstHedgeFloor)
 		f.heal()
 		for _, conn := range f.state().conns {
 			conn.Close()

@@ -305,7 +305,7 @@ func TestClientThatOnlyWatchesLearnsNewMembers(t *testing.T) {
 	simulateNotices(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client(Config{}, "a")
 		startWatcher(c.Watch(t.Context(), "lock"))
-		f.stream().sync("1")
+		f.stream().sync()
 		f.change(func(s *fakeState) { s.members += ",http://d" })
 		advance(time.Minute)
 		wantEqual(t, "endpoints", c.transport.router.endpointCount(), 4)

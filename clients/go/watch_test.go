@@ -42,9 +42,9 @@ func (w *watcher) summary() string {
 
 var heldLock = object{"lock": "lock", "holder": object{"token": 7, "metadata": nil}}
 
-func (s *fakeStream) sync(id string) {
+func (s *fakeStream) sync() {
 	s.sendWithID("", "reset", nil)
-	s.sendWithID(id, "synced", nil)
+	s.sendWithID("1", "synced", nil)
 }
 
 // nextStream ends the open stream, and returns its successor.
@@ -78,7 +78,7 @@ func TestWatchResumesAfterItsLastCompleteEvent(t *testing.T) {
 	simulateStreams(t, func(t *testing.T, f *fakeCluster) {
 		w := startWatcher(f.client(Config{}, "a").Watch(t.Context(), "lock"))
 		after := func(s *fakeStream) string { return s.url.Query().Get("after") }
-		f.stream().sync("1")
+		f.stream().sync()
 		f.stream().sendWithID("2", "progress", nil)
 		f.stream().write("id: 3\nevent: granted\ndata: {")
 		wantEqual(t, "cursor after a cut-off event", after(f.nextStream()), "2")
@@ -100,7 +100,7 @@ func TestWatchLeavesAFrozenNodeWithoutMovingCalls(t *testing.T) {
 		startWatcher(c.Watch(t.Context(), "lock"))
 		for _, node := range []string{"b", "a", "b"} {
 			wantEqual(t, "node", f.stream().node, node)
-			f.stream().sync("1")
+			f.stream().sync()
 			advance(time.Minute)
 			f.stream().isFrozen.Store(true)
 			advance(silenceMax + time.Second)
@@ -114,7 +114,7 @@ func TestWatchOutlastsAnOutage(t *testing.T) {
 	for code, status := range map[string]int{"no_leader": 503, "silence": 0, "": 403} {
 		simulateStreams(t, func(t *testing.T, f *fakeCluster) {
 			w := startWatcher(f.client(Config{}, "a", "b").Watch(t.Context(), "lock"))
-			f.stream().sync("1")
+			f.stream().sync()
 			f.fail(status, code, always)
 			f.stream().end()
 			advance(2 * time.Minute)
@@ -135,7 +135,7 @@ func TestWatchStartsOverInARestoredClusterButRejectsTheCallersCursor(t *testing.
 		c := f.client(Config{}, "a")
 		wantEqual(t, "code", asAPIError(<-startWatcher(c.Watch(t.Context(), "lock", After("1"))).ended).Code, "invalid_request")
 		startWatcher(c.Watch(t.Context(), "lock"))
-		f.stream().sync("1")
+		f.stream().sync()
 		wantEqual(t, "query", f.nextStream().url.RawQuery, "lock=lock&state=true")
 	})
 }
@@ -167,7 +167,7 @@ func TestDenialEndsAWatchOrAnObserverUnlessItsKeyCanChange(t *testing.T) {
 				f.change(func(s *fakeState) { s.fault = accept })
 				watched, observed := startWatcher(c.Watch(t.Context(), "lock")).ended, inBackground(observe)
 				for _, s := range f.openStreams() {
-					s.sync("1")
+					s.sync()
 				}
 				f.fail(status, code, always)
 				for _, s := range f.openStreams() {
