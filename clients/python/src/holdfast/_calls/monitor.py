@@ -309,6 +309,5 @@ class _Shed(ConnectionError):
 def _is_rejection(error: Exception) -> bool:
     """Whether the next attempt would probably fail in the same way, as at a node that lacks the route."""
     if isinstance(error, StreamRejected):
-        is_overloaded = error.problem is not None and error.problem["code"] == "overloaded"
-        return is_overloaded or (error.status < 500 and error.status != 421)
+        return error.is_overloaded or (error.status < 500 and error.status != 421)
     return isinstance(error, _Shed)

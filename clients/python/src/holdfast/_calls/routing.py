@@ -125,12 +125,19 @@ class Router:
         """Whether the client has switched from this cluster to another, which ends all its grants."""
         return cluster is not None and self.cluster not in (None, cluster)
 
-    def record_response(self, endpoint: Endpoint, *, cluster: str | None, members: str | None) -> None:
-        """Learns from the headers of a response. Raises ValueError if the response must not be used."""
+    def record_response(
+        self, endpoint: Endpoint, *, cluster: str | None, members: str | None, may_switch: bool = True
+    ) -> None:
+        """Learns from the headers of a response. Raises ValueError if the response must not be used.
+
+        Without `may_switch`, a response from another cluster does not count toward a switch to that cluster.
+        """
         # Most responses repeat the previous one, and a burst of them must not queue for the mutex.
         if (endpoint, cluster, members) != self._last_response:
             with self._mutex:
                 self._last_response = None
+                if not may_switch and cluster is not None and self.cluster not in (None, cluster):
+                    raise self._foreign_error(cluster)
                 self._check_cluster(endpoint, cluster)
                 if self._follow_members and cluster and members:
                     self._learn_members(endpoint, members)
@@ -170,7 +177,10 @@ class Router:
                 self._set_members([])
                 self._doubtful.clear()
         if cluster != self.cluster:
-            raise ValueError(f"it belongs to cluster {cluster}, not to {self.cluster}")
+            raise self._foreign_error(cluster)
+
+    def _foreign_error(self, cluster: str | None) -> ValueError:
+        return ValueError(f"it belongs to cluster {cluster}, not to {self.cluster}")
 
     def _learn_members(self, responder: Endpoint, header: str) -> None:
         if self._members and header == self._members_header:

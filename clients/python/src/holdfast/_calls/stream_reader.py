@@ -2,6 +2,10 @@
 
 A stream has a connection of its own, and chooses its own node, so its failure moves no call. The socket is read only
 when the consumer asks for events, so a slow consumer fills the node's buffers and not the client's memory.
+
+Streams go to nodes that calls do not use. If another cluster has taken over the address of such a node, a switch to
+that cluster would end the leases that the other nodes still renew. So only a watch, which may be the client's only
+activity, can cause a switch, and only after it has failed at all endpoints.
 """
 
 import contextlib
@@ -42,6 +46,7 @@ class StreamRejected(ValueError):
         self.endpoint = endpoint
         # It is None unless the response is from a node.
         self.problem = parse_problem(reply.content) if reply.status >= 400 else None
+        self.is_overloaded = self.problem is not None and self.problem["code"] == "overloaded"
         super().__init__(rejection(self.problem) if self.problem else describe_foreign(reply, endpoint, path))
 
 
@@ -103,15 +108,24 @@ class StreamReader:
     """
 
     def __init__(
-        self, router: Router, credentials: CredentialReader, cancellation: Cancellation, *, avoids_calls: bool = False
+        self,
+        router: Router,
+        credentials: CredentialReader,
+        cancellation: Cancellation,
+        *,
+        avoids_calls: bool = False,
+        may_switch_clusters: bool = False,
     ) -> None:
         """With `avoids_calls`, any node is better than the one that the client calls."""
         self._router = router
         self._credentials = credentials
         self._cancellation = cancellation
         self._avoids_calls = avoids_calls
+        self._may_switch_clusters = may_switch_clusters
         self._pid = router.pid
         self._tried: list[Endpoint] = []
+        # The endpoints at which no stream has opened since a node last showed that the client's cluster works.
+        self._failed: set[Endpoint] = set()
         # The key and the extra headers that the latest request carried.
         self.sent_credentials: Mapping[str, str] = {}
 
@@ -129,10 +143,12 @@ class StreamReader:
         """Raises StreamRejected, or another network error if no response begins within `timeout`."""
         self.check()
         pool = self._choose_pool()
+        may_switch = self._may_switch_clusters and self._router.pools.keys() <= self._failed
+        self._failed.add(pool.endpoint)
         connection = self._connect(pool)
         try:
             with self._cancellation.using(connection.socket):
-                yield self._request_stream(pool, connection, path, timeout)
+                yield self._request_stream(pool, connection, path, timeout, may_switch=may_switch)
         except NETWORK_ERRORS:
             pool.avoid_address(connection)
             raise
@@ -176,7 +192,9 @@ class StreamReader:
                 self.check()
             return connection
 
-    def _request_stream(self, pool: Pool, connection: Connection, path: str, timeout: float) -> EventStream:
+    def _request_stream(
+        self, pool: Pool, connection: Connection, path: str, timeout: float, *, may_switch: bool
+    ) -> EventStream:
         self.sent_credentials = self._credentials.headers()
         self.check()
         until = now() + timeout
@@ -187,7 +205,10 @@ class StreamReader:
         rejected = None if _is_stream(reply) else StreamRejected(reply, pool.endpoint, path.partition("?")[0])
         if rejected is None or rejected.problem is not None:
             cluster = reply.headers.get("holdfast-cluster")
-            self._router.record_response(pool.endpoint, cluster=cluster, members=reply.headers.get("holdfast-members"))
+            members = reply.headers.get("holdfast-members")
+            self._router.record_response(pool.endpoint, cluster=cluster, members=members, may_switch=may_switch)
+            if rejected is None or rejected.status < 500 or rejected.is_overloaded:
+                self._failed.clear()
         if rejected is not None:
             raise rejected
         return stream

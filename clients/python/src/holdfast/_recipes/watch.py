@@ -77,7 +77,7 @@ class Watch:
         self._query = dict(query)
         self._cursor = self._query.pop("after", None)
         self._subject = f"the watch of {query.get('lock', query.get('prefix'))!r}"
-        self._reader = StreamReader(transport.router, transport.credentials, cancellation)
+        self._reader = StreamReader(transport.router, transport.credentials, cancellation, may_switch_clusters=True)
         self._key_wait = KeyWait(transport.credentials, self._subject)
         self._denials: _Denials | None = None
         self._failures = 0
