@@ -1,6 +1,7 @@
 """When a new call leaves a silent node. The stubs advance the clock to make a response slow."""
 
 import contextlib
+import socket
 from unittest import mock
 
 import pytest
@@ -115,3 +116,32 @@ def test_a_node_that_beats_its_hedge_keeps_its_calls_and_connections_and_gets_mo
     make_slow_call(client, nodes[0], clock, 0)
     assert (len(nodes[0].methods), len(nodes[0].connections), len(nodes[1].methods)) == (3, 1, 1)
     assert client._process.transport._response_times.hedge_delay == pytest.approx(1.8)
+
+
+def test_a_call_returns_to_a_node_that_closes_the_connection_after_an_early_hedge(client, nodes, clock):
+    client.leader("a")
+    held = []
+    nodes[0].respond = held.append
+    call = in_thread(client.leader, "a")
+    until(lambda: held)
+    nodes[0].respond = Request.succeed
+    nodes[1].respond = lambda request: held[0].connection.shutdown(socket.SHUT_WR) or request.disconnect()
+    clock.advance(0.6)
+    clock.start()
+    call.result(TIMEOUT)
+    assert (len(nodes[0].methods), len(nodes[1].methods)) == (3, 1)
+
+
+def test_readiness_probes_do_not_count_as_response_times(client, nodes, clock):
+    nodes[0].respond = lambda request: request.respond(200, b'{"ready": true}')
+    assert client.is_reachable()
+    assert time_to_leave(client, nodes[0], clock) == pytest.approx(2, abs=0.01)
+
+
+def test_a_response_to_a_readiness_probe_does_not_delay_a_hedge(client, nodes, clock):
+    client.leader("a")
+    responded_at = pools_of(client)[0].responded_at
+    clock.advance(1)
+    nodes[0].respond = lambda request: request.respond(200, b'{"ready": true}')
+    assert client.is_reachable()
+    assert pools_of(client)[0].responded_at == responded_at

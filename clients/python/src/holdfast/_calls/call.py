@@ -391,7 +391,8 @@ class Call:
         if reply.status >= 500:
             self._code = str(body["code"])
             raise ValueError(f"{self._code}: {body.get('detail')}")
-        self._record_response_time(attempt, reply)
+        if not self.request.is_probe:
+            self._record_response_time(attempt, reply)
         if reply.status < 400 and "holdfast-leader" in reply.headers:
             self._router.record_leader(reply.headers["holdfast-leader"])
         return Response(reply.status, body, attempt.sent_at, pool.endpoint, cluster, attempt.credentials)

@@ -36,7 +36,8 @@ class Request:
     is_withdrawal: bool = False
     # Whether a node's response can exceed what the client reads. For other calls, only a foreign server sends one.
     may_be_too_large: bool = False
-    # Whether it only asks if the cluster is ready. A gateway that rejects it is no sign of an outage.
+    # Whether it only asks if the cluster is ready. A node responds without the leader, so the response time says
+    # nothing about other calls. A gateway that rejects it is no sign of an outage.
     is_probe: bool = False
     attempts_max: float = math.inf
     # The number of attempts that were sent, and may therefore have taken effect.
