@@ -240,6 +240,36 @@ def test_a_gateway_that_rejects_probes_is_no_outage(node, events, clock, constan
     assert events.take_all() == []
 
 
+def block_probes(request):
+    if request.path == "/readyz":
+        request.respond(403)
+    else:
+        request.succeed()
+
+
+def test_a_gateway_that_rejects_probes_costs_no_connections(node, events, constant_probes):
+    node.respond_to_call = block_probes
+    with holdfast.Client(node.url, listener=events):
+        until(lambda: node.count("/readyz") > 10)
+    # One is for the notices.
+    assert len(node.stub.connections) <= 2
+
+
+def test_a_gateway_that_rejects_probes_keeps_its_calls(serve, clock):
+    gateways = [serve(block_probes), serve(block_probes)]
+    with holdfast.Client([gateway.url for gateway in gateways]) as client:
+        client.leader("a")
+        clock.start()
+        assert not client.is_reachable()
+        client.leader("a")
+    assert [(len(gateway.methods), len(gateway.connections)) for gateway in gateways] == [(3, 1), (0, 0)]
+
+
+def test_the_probe_leaves_an_endpoint_that_rejects_it_and_has_served_no_call(serve, node):
+    with holdfast.Client([serve(lambda request: request.respond(404)).url, node.url]) as client:
+        assert client.is_reachable()
+
+
 def test_the_probe_asks_a_node_and_opens_no_stream(node, clock):
     with holdfast.Client(node.url) as client:
         assert client.is_reachable()

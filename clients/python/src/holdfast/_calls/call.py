@@ -86,8 +86,8 @@ class Call:
     ) -> None:
         # Whether the latest attempt is still open, and has been left for an early hedge.
         self.needs_early_hedge = False
-        # Whether a gateway has rejected the latest attempt, which says nothing about the nodes.
-        self.is_blocked = False
+        # Whether the latest attempt is a probe that a gateway has rejected, which says nothing about the nodes.
+        self.is_blocked_probe = False
         self._expects_notices = expects_notices
         self._response_times = response_times
         self._router = router
@@ -120,7 +120,7 @@ class Call:
         """
         self._cancellation.check()
         self.needs_early_hedge = False
-        self.is_blocked = False
+        self.is_blocked_probe = False
         self.close(keep=1)
         self._timeouts.setdefault(pool.endpoint, 0)
         is_hedge = bool(self._open)
@@ -373,9 +373,9 @@ class Call:
         if reply.status in (429, 503) and (body is None or body["code"] == "overloaded"):
             pool.resume_at = max(pool.resume_at, now() + _pause(reply.headers.get("retry-after", "")))
         if body is None:
-            self.is_blocked = 400 <= reply.status < 500
-            # A gateway's rate limit says nothing about the node behind the connection.
-            if reply.status == 429 and not reply.will_close:
+            self.is_blocked_probe = self.request.is_probe and 400 <= reply.status < 500
+            # A gateway's rate limit or missing route says nothing about the node behind the connection.
+            if self.is_blocked_probe or (reply.status == 429 and not reply.will_close):
                 self._recycle(attempt, reply, body={})
             else:
                 self._discard(attempt)

@@ -74,6 +74,9 @@ class Transport:
                 if response and call.settle(response):
                     call.reclaim_connections()
                     return self._accept(request, response)
+                # A gateway that serves all other calls must keep them.
+                if call.is_blocked_probe and pool.responded_at > pool.failed_at and pool.resume_at <= now():
+                    raise call.unavailable()
 
                 failures += 1
                 self.router.fail_over(pool)
@@ -116,7 +119,7 @@ class Transport:
         response = call.attempt(pool, _patience(rounds, until=until), until=until)
         if response is not None:
             self._reachability.record_response(response)
-        elif not call.needs_early_hedge and not (call.request.is_probe and call.is_blocked):
+        elif not call.needs_early_hedge and not call.is_blocked_probe:
             cause = call.cause_at(pool.endpoint)
             self._reachability.record_failure(pool.endpoint, cause, began_at=began_at, request=call.request)
             if self._reachability.is_outage:
