@@ -159,16 +159,24 @@ func (c *call) record(report report) (denial error) {
 	}
 	c.failures[report.pool.endpoint] = report
 	c.request.hasFailed = c.request.hasFailed || !report.isEarly
-	switch reachability := c.monitor.reachability; {
+	switch {
 	case report.isEarly:
 	case isDenial(report.err) || errors.Is(report.err, errKeyRotated):
-		reachability.noteResponse(report.pool, c.began)
+		c.monitor.reachability.noteResponse(report.pool, c.began)
 	case errors.Is(report.err, errSilent):
-		reachability.noteFailure(c, c.patience)
+		c.noteFailure(report.pool, c.patience)
 	default:
-		reachability.noteFailure(c, 0)
+		c.noteFailure(report.pool, 0)
 	}
 	return c.failures.finalDenial(c.endpointCount)
+}
+
+// noteFailure tells the monitor that an attempt has failed, or has been silent for a while.
+func (c *call) noteFailure(p *pool, silentFor time.Duration) {
+	c.monitor.reachability.noteFailure(c, silentFor)
+	if c.request.isRenewal && time.Since(c.began) >= min(makeRoomAfter, c.deadline.Sub(c.began)/4) {
+		c.monitor.makeRoomAt(p)
+	}
 }
 
 // delayAfter returns how long the next attempt waits. If the endpoints are busy,

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -23,12 +24,18 @@ const (
 	noticeBackoffFirst = 4 * time.Second
 	noticeBackoffLast  = 4 * time.Minute
 	stableStream       = 30 * time.Second
+	// A node sends a heartbeat every three seconds.
+	heartbeatOverdue = 4 * time.Second
+	// A renewal that has failed for makeRoomAfter, or for a quarter of its time, ends the
+	// stream. Elections are shorter.
+	makeRoomAfter = 3 * time.Second
 )
 
 var (
 	errShed    = errors.New("the node has shed the stream")
 	errDropped = errors.New("the node has ended the stream")
 	errCutOff  = errors.New("the node knows no leader, although other nodes complete calls")
+	errNoRoom  = errors.New("a renewal keeps failing at the stream's endpoint")
 )
 
 // A monitor reads the notices of a node, and knows whether the cluster is reachable.
@@ -40,6 +47,8 @@ type monitor struct {
 	running      context.Context // the client's
 	hints        renewalHints
 	reachability *reachability
+	// healthy is nil unless a stream is open, and its node knows a leader.
+	healthy atomic.Pointer[healthyStream]
 
 	mu        sync.Mutex
 	users     int       // the leases and waits that have lasted, and the listener
@@ -48,6 +57,13 @@ type monitor struct {
 	leader    string    // the endpoint of the last known leader, or ""
 
 	backoff time.Duration // only the goroutine uses it
+}
+
+// A healthyStream shows that its endpoint works, until its next heartbeat is overdue.
+type healthyStream struct {
+	pool  *pool
+	until time.Time
+	end   context.CancelCauseFunc
 }
 
 func newMonitor(running context.Context, t *transport) *monitor {
@@ -70,6 +86,14 @@ func (m *monitor) attend(elapsed time.Duration) (leave func()) {
 func (m *monitor) addListener(onChange func(isReachable bool, message string)) {
 	m.reachability.listen(onChange)
 	m.addUser("")
+}
+
+// makeRoomAt ends a healthy stream at an endpoint where a renewal keeps failing. A gateway may
+// limit the requests in progress, and an open stream occupies one of its slots.
+func (m *monitor) makeRoomAt(p *pool) {
+	if s := m.healthy.Load(); s != nil && s.pool == p && time.Now().Before(s.until) {
+		s.end(errNoRoom)
+	}
 }
 
 func (m *monitor) addUser(leader string) {
@@ -111,9 +135,12 @@ func (m *monitor) readWhileNeeded() {
 	t := m.transport
 	var tried []*pool
 	for m.keepsReading() {
-		s := &noticeStream{monitor: m}
+		reading, end := context.WithCancelCause(m.running)
+		s := &noticeStream{monitor: m, end: end}
 		s.pool, tried = t.router.pickForStream(tried, true)
-		failure := t.readStream(m.running, stream{pool: s.pool, path: "/v1/notices", patience: noticePatience, onEvent: s.receive})
+		failure := t.readStream(reading, stream{pool: s.pool, path: "/v1/notices", patience: noticePatience, onEvent: s.receive})
+		end(nil)
+		m.healthy.Store(nil)
 		m.reachability.setHasLeaderNotice(false)
 		if !s.openedAt.IsZero() {
 			tried = []*pool{s.pool}
@@ -126,7 +153,11 @@ func (m *monitor) readWhileNeeded() {
 		if isStreamRejected(failure) {
 			m.backoff = noticeBackoffLast
 		}
-		if m.running.Err() == nil && !errors.Is(failure.err, errStopped) {
+		if errors.Is(context.Cause(reading), errNoRoom) {
+			t.log.Debug("holdfast: closed the notice stream", "endpoint", s.pool.endpoint, "reason", errNoRoom)
+			// Unlike the backoff, this wait outlasts the end of an outage, because a full gateway looks like one.
+			sleep(m.running, randomBetween(noticeBackoffLast/4, noticeBackoffLast))
+		} else if m.running.Err() == nil && !errors.Is(failure.err, errStopped) {
 			t.log.Debug("holdfast: cannot read notices", "endpoint", s.pool.endpoint, "error", failure.err)
 			m.backOff()
 		}
@@ -165,6 +196,7 @@ func (m *monitor) swapLeader(leader string) (former string) {
 type noticeStream struct {
 	*monitor
 	pool            *pool
+	end             context.CancelCauseFunc
 	openedAt        time.Time // zero until the first notice about the leader
 	leaderlessSince time.Time // zero while the node knows a leader
 	moveAt          time.Time // zero unless calls go to the same node
@@ -199,6 +231,11 @@ func (s *noticeStream) receive(event streamEvent) error {
 	}
 	if s.isCutOff() {
 		return errCutOff
+	}
+	if s.leaderlessSince.IsZero() {
+		s.healthy.Store(&healthyStream{pool: s.pool, until: time.Now().Add(heartbeatOverdue), end: s.end})
+	} else {
+		s.healthy.Store(nil)
 	}
 	return nil
 }

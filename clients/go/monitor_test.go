@@ -3,6 +3,7 @@ package holdfast
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -228,6 +229,117 @@ func TestMonitorLeavesALeaderlessNodeOnlyIfAnotherWorks(t *testing.T) {
 		wantEqual(t, "has stayed", f.stream().node == first.node, false)
 		wantErr(t, lock.Release(), nil)
 	})
+}
+
+func TestMonitorAvoidsTheNodeOfTheCallsAfterAllOthersHaveFailed(t *testing.T) {
+	simulateNotices(t, func(t *testing.T, f *fakeCluster) {
+		f.fail(http.StatusBadGateway, "", func(r fakeRequest) bool { return r.node != "a" })
+		lock := f.holdWithMonitor(f.client(Config{}, "a"))
+		advance(30 * time.Second)
+		f.heal()
+		advance(noticeBackoffLast)
+		wantEqual(t, "is at the leader", f.stream().node == "a", false)
+		wantErr(t, lock.Release(), nil)
+	})
+}
+
+func TestStreamGivesItsSlotAtAFullGatewayToARenewal(t *testing.T) {
+	for name, status := range map[string]int{"rejecting": http.StatusServiceUnavailable, "queuing": 0} {
+		for _, ttl := range []time.Duration{3 * time.Second, day} {
+			t.Run(fmt.Sprint(name, " ", ttl), func(t *testing.T) {
+				simulateNotices(t, func(t *testing.T, f *fakeCluster) {
+					f.fail(status, "", func(fakeRequest) bool {
+						return slices.ContainsFunc(f.state().streams, func(s *fakeStream) bool { return s.ctx.Err() == nil })
+					})
+					lock := acquire(t, f.client(Config{}, "gateway"), TTL(ttl))
+					advance(6 * time.Second)
+					wantErr(t, lock.Err(), nil)
+					wantEqual(t, "open streams", len(f.openStreams()), 0)
+					// The full gateway may have looked like an outage, whose end must not bring the stream back.
+					advance(54 * time.Second)
+					wantEqual(t, "streams in the first minute", len(f.received("notices")), 1)
+					f.heal()
+					advance(3*time.Minute + 6*time.Second)
+					f.stream()
+					wantErr(t, lock.Release(), nil)
+				})
+			})
+		}
+	}
+}
+
+func TestStreamStaysIfItCannotBeWhyARenewalFails(t *testing.T) {
+	isCall := func(r fakeRequest) bool { return !r.isStream() }
+	renewFor := func(duration time.Duration, s *fakeStream) {
+		s.send("renew", object{"tokens": []int64{1}})
+		advance(duration)
+	}
+	tests := map[string]func(*fakeCluster, *Client, *fakeStream){
+		"an ordinary election": func(f *fakeCluster, _ *Client, s *fakeStream) {
+			f.fail(http.StatusServiceUnavailable, "no_leader", isCall)
+			renewFor(2900*time.Millisecond, s)
+		},
+		"a long election": func(f *fakeCluster, _ *Client, s *fakeStream) {
+			f.fail(http.StatusServiceUnavailable, "no_leader", isCall)
+			s.send("leader", object{"leader": nil})
+			renewFor(10*time.Second, s)
+		},
+		"a frozen leader": func(f *fakeCluster, _ *Client, s *fakeStream) {
+			f.fail(0, "", isCall) // The followers forward calls to it.
+			renewFor(time.Second, s)
+			s.send("leader", object{"leader": nil})
+			f.change(func(state *fakeState) {
+				state.fault = func(r fakeRequest) (int, object, bool) {
+					if r.node == "a" {
+						return 0, nil, true
+					}
+					return http.StatusServiceUnavailable, problem("no_leader", ""), f.state().leader == "http://a"
+				}
+			})
+			advance(1500 * time.Millisecond)
+			f.electLeader(s.node)
+			advance(2 * time.Second)
+		},
+		"other endpoints": func(f *fakeCluster, _ *Client, s *fakeStream) {
+			// The stream's node can fail only the second attempt, which comes after two seconds.
+			f.change(func(state *fakeState) {
+				state.fault = func(r fakeRequest) (int, object, bool) {
+					if r.node == s.node {
+						return http.StatusBadGateway, problem("", ""), len(f.received("renew")) <= 3
+					}
+					return 0, nil, true
+				}
+			})
+			renewFor(4500*time.Millisecond, s)
+		},
+		"a silent node": func(f *fakeCluster, c *Client, s *fakeStream) {
+			s.send("heartbeat", nil)
+			s.isFrozen.Store(true)
+			advance(2 * time.Second)
+			f.fail(http.StatusBadGateway, "", isCall)
+			c.transport.monitor.hints.adviseAll()
+			advance(5 * time.Second)
+		},
+		"another kind of call": func(f *fakeCluster, c *Client, _ *fakeStream) {
+			f.fail(http.StatusBadGateway, "", isCall)
+			_, err := c.Inspect(f.t.Context(), "lock")
+			wantErr(f.t, err, ErrUnavailable)
+		},
+	}
+	for name, disturb := range tests {
+		t.Run(name, func(t *testing.T) {
+			simulateNotices(t, func(t *testing.T, f *fakeCluster) {
+				c := f.client(Config{}, "a")
+				lock := f.holdWithMonitor(c)
+				stream := f.stream()
+				disturb(f, c, stream)
+				f.heal()
+				advance(500 * time.Millisecond)
+				wantEqual(t, "stream", f.stream(), stream)
+				wantErr(t, lock.Release(), nil)
+			})
+		})
+	}
 }
 
 func TestBlockedStreamCausesFewRequestsAndNoHarm(t *testing.T) {
