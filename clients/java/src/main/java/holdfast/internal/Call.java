@@ -40,6 +40,12 @@ final class Call {
   /** How much longer than a rejected renewal the other calls pause. */
   private static final long HEAD_START_MS = 500;
 
+  /**
+   * A renewal that has failed for this long, or for a quarter of its time, ends the notice stream.
+   * Elections are shorter.
+   */
+  private static final long MAKE_ROOM_AFTER_MS = 3000;
+
   /** The delay stays short, because a disconnected waiter keeps its queue position for only 2 s. */
   private static final Backoff BACKOFF = new Backoff(25, 400);
 
@@ -273,10 +279,18 @@ final class Call {
       if (failures.endpointCount() * 2 > transport.router.size()) {
         transport.monitor.reachability.noteFailure(failingSince, failures::toString);
       }
+      if (needsSlotOfStream()) {
+        transport.monitor.makeRoomAt(attempt.pool);
+      }
     }
     if (attempt == current) {
       attemptAfter(failure.kind() == Kind.STALE ? 0 : advanceRound(attempt, failure));
     }
+  }
+
+  private boolean needsSlotOfStream() {
+    long afterMs = Math.min(MAKE_ROOM_AFTER_MS, (deadline - beganAt) / 4);
+    return request.priority == Priority.RENEWAL && transport.clock.now() - beganAt >= afterMs;
   }
 
   /** Returns the delay before the next attempt. */

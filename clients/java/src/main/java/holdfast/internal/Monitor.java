@@ -31,6 +31,9 @@ final class Monitor implements NoticeStream.Handler {
   /** A node that knows no leader for this long, although calls succeed, is cut off. */
   private static final long CUT_OFF_AFTER_MS = 3000;
 
+  /** A node sends a heartbeat every three seconds. */
+  private static final long HEARTBEAT_OVERDUE_MS = 4000;
+
   /** After a change of leader, the streams of all clients must not leave its node at once. */
   private static final long MOVE_AFTER_MIN_MS = 5000;
 
@@ -70,6 +73,12 @@ final class Monitor implements NoticeStream.Handler {
   private long openedAt = NEVER;
   private long leaderlessSince = NEVER;
   private long moveAt = NEVER;
+  private long lastNoticeAt;
+
+  /**
+   * Unlike the backoff, this outlasts the end of an outage, because a full gateway looks like one.
+   */
+  private long suspendedUntil;
 
   /** The address with which the next notice of a leader is compared, or empty. */
   private String leader = "";
@@ -115,8 +124,22 @@ final class Monitor implements NoticeStream.Handler {
     }
   }
 
+  /**
+   * Ends a healthy stream at an endpoint where a renewal keeps failing. A gateway may limit the
+   * requests in progress, and an open stream occupies one of its slots.
+   */
+  void makeRoomAt(Pool pool) {
+    long now = clock.now();
+    boolean isHealthy = hasLeaderNotice() && now - lastNoticeAt < HEARTBEAT_OVERDUE_MS;
+    if (stream != null && stream.pool == pool && isHealthy) {
+      disconnect();
+      suspendedUntil = now + randomMs(BACKOFF_MAX_MS / 4, BACKOFF_MAX_MS);
+    }
+  }
+
   @Override
   public void onNotice(EventParser.Event notice) {
+    lastNoticeAt = clock.now();
     Json data = notice.data();
     switch (notice.type()) {
       case "leader" -> noteLeader(data.text("leader"));
@@ -172,10 +195,15 @@ final class Monitor implements NoticeStream.Handler {
     if (now >= neededUntil || isDueToMove(now)) {
       disconnect();
     }
-    if (now < neededUntil && !hasStream() && now >= connectAt) {
+    if (now < neededUntil && !hasStream() && now >= Math.max(connectAt, suspendedUntil)) {
       connect();
     }
-    reachability.review(openedAt != NEVER && leaderlessSince == NEVER);
+    reachability.review(hasLeaderNotice());
+  }
+
+  /** Returns whether an open stream names a leader. */
+  private boolean hasLeaderNotice() {
+    return openedAt != NEVER && leaderlessSince == NEVER;
   }
 
   /** The end of an outage has probably removed the reason why the stream has failed. */

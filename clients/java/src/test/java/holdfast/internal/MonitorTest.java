@@ -138,6 +138,91 @@ class MonitorTest extends VirtualTimeFixture {
   }
 
   @Test
+  void nodeOfTheCallsIsAvoidedAfterAllOthersHaveFailed() throws Exception {
+    requestStream().reject(503, "no_leader");
+    TestNode.until(() -> !isConnected());
+    advance(4500);
+    streams.take();
+    assertFalse(called.hasReceived(NOTICES));
+  }
+
+  @ParameterizedTest
+  @CsvSource({"3600000, 3000, true", "3600000, 3000, false", "4000, 1000, true"})
+  void streamGivesItsSlotAtAFullGatewayToARenewal(long timeoutMs, long afterMs, boolean rejects)
+      throws Exception {
+    Exchange stream = requestStream().beginStream();
+    BlockingQueue<Exchange> renewals = other.intercept("/renew");
+    BlockingQueue<Exchange> atCalled = called.intercept("/renew");
+    notice(stream, leaderNotice(called));
+    Call call = engine.transport.send(new Subject().renewal(), timeoutMs);
+    Exchange late = atCalled.take();
+    advance(afterMs);
+    Exchange blocked = renewals.take();
+    notice(stream, "{type: heartbeat}");
+    if (rejects) {
+      blocked.respond(503, "busy");
+      TestNode.until(() -> !isConnected());
+    } else {
+      advance(2000); // The attempt's patience began when its connection opened.
+      assertFalse(isConnected());
+    }
+
+    // The full gateway may have looked like an outage, whose end must not bring the stream back.
+    late.respond(200, "{}");
+    call.await(new Cancellation());
+    advance(58_000);
+    assertFalse(isConnected());
+    advance(183_000);
+    assertTrue(isConnected());
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "an ordinary election, RENEWAL, 2950, '{type: heartbeat}'",
+    "a long election, RENEWAL, 3500, '{type: leader, leader: null}'",
+    "a silent node, RENEWAL, 3500, ''",
+    "another kind of call, RELEASE, 3500, '{type: heartbeat}'"
+  })
+  void streamStaysIfItCannotBeWhyACallFails(
+      String cause, Priority priority, long afterMs, String lastNotice) throws Exception {
+    Exchange stream = requestStream().beginStream();
+    BlockingQueue<Exchange> atOther = other.intercept("/renew");
+    BlockingQueue<Exchange> atCalled = called.intercept("/renew");
+    notice(stream, leaderNotice(called));
+    advance(1000);
+    Call call = engine.transport.send(new Subject().renewal().priority(priority), HOUR_MS);
+    atCalled.take();
+    advance(afterMs);
+    if (!lastNotice.isEmpty()) {
+      notice(stream, lastNotice);
+    }
+    atOther.take().reject(503, "no_leader");
+    awaitFailure("no_leader");
+    assertFalse(call.done().isDone());
+    assertTrue(isConnected(), cause);
+  }
+
+  @Test
+  void streamStaysWhileARenewalLeavesAFrozenLeader() throws Exception {
+    Exchange stream = requestStream().beginStream();
+    BlockingQueue<Exchange> atOther = other.intercept("/renew");
+    BlockingQueue<Exchange> atCalled = called.intercept("/renew");
+    notice(stream, leaderNotice(called));
+    Call call = engine.transport.send(new Subject().renewal(), HOUR_MS);
+    atCalled.take();
+    advance(2000);
+    atOther.take().reject(503, "no_leader");
+    awaitFailure("no_leader");
+    advance(400);
+    atCalled.take();
+    notice(stream, "{type: heartbeat}");
+    advance(2000);
+    atOther.take().respond(200, "{}");
+    call.await(new Cancellation());
+    assertTrue(isConnected());
+  }
+
+  @Test
   void hintsRenewOnlyTheNamedLeasesAndAtMostFourTimesASecond() {
     var ofGrant = new AtomicInteger();
     var ofSession = new AtomicInteger();
@@ -185,6 +270,10 @@ class MonitorTest extends VirtualTimeFixture {
 
   private boolean isConnected() {
     return onLoop(engine.transport.monitor::hasStream);
+  }
+
+  private void awaitFailure(String code) throws Exception {
+    TestNode.until(() -> onLoop(() -> engine.transport.lastFailure.contains(code)));
   }
 
   private Exchange requestStream() throws InterruptedException {
