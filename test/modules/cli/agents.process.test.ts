@@ -15,7 +15,7 @@ t.teardown(() => cluster.stop())
 const here = environmentFor(...cluster.endpoints)
 const url = here.HOLDFAST_ENDPOINTS
 // Most tests wait ten seconds for the same message.
-t.jobs = 12
+t.jobs = 6
 
 /** Leaves an agent behind, whose pid is in the file `agent`. */
 const agent = `setsid sh -c 'echo $$ >agent; exec sleep 600' >/dev/null 2>&1 & until [ -s agent ]; do sleep 0.05; done`
@@ -37,7 +37,8 @@ t.test('an agent keeps no lock, is named once, and keeps running', concurrent(),
   const { cli, pidOf } = runScript(t, ['run', '--once', 'today', 'plain'], agent)
   const pid = await pidOf('agent')
   const { code, err } = await cli.ended
-  t.same([code, err.split('\n').length, isAlive(pid), await isFree(url, 'plain')], [0, 2, true, true])
+  const mentions = err.match(/detached|leftover/g)
+  t.same([code, mentions, isAlive(pid), await isFree(url, 'plain')], [0, ['detached'], true, true])
   t.match(err, disowned(pid))
 })
 
