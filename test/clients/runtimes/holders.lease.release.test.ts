@@ -20,8 +20,8 @@ import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import { runtimes } from './runtimes.ts'
 
 t.setTimeout(900_000)
-// The tests wait most of the time, so several run at once.
-t.jobs = 8
+/** The tests wait most of the time, so several run at once. */
+const jobs = 8
 const timeout = 300_000
 
 /** What holder.mjs does. */
@@ -100,7 +100,7 @@ async function cutOff(t: Test, command: readonly string[], plan: Plan): Promise<
   return holder.exited
 }
 
-for (const [name, runtime] of Object.entries(runtimes)) {
+function testKeeping(t: Test, name: string, runtime: readonly string[]): void {
   t.test(`${name} keeps a lock over TLS and through a killed leader, with both packages`, { timeout }, async (t) => {
     const { cluster, upstream } = await startTlsCluster(t, 3)
     const variables = {
@@ -144,7 +144,9 @@ for (const [name, runtime] of Object.entries(runtimes)) {
       ['withLock', 'withLocks', 'lead', 'partitions'].map((form) => ({ form, ...seen })),
     )
   })
+}
 
+function testCuttingOff(t: Test, name: string, runtime: readonly string[]): void {
   for (const onLost of ['kill', 'exit'] as const)
     t.test(`${name} kills a blocked holder with onLost ${onLost} that is cut off`, { timeout }, async (t) => {
       t.same(await cutOff(t, runtime, { onLost }), [null, 'SIGKILL'])
@@ -154,3 +156,14 @@ for (const [name, runtime] of Object.entries(runtimes)) {
     t.same(await cutOff(t, [...inContainer, ...runtime], { onLost: 'kill' }), [137, null])
   })
 }
+
+t.test('holders that reach the cluster', async (t) => {
+  t.jobs = jobs
+  for (const [name, runtime] of Object.entries(runtimes)) testKeeping(t, name, runtime)
+})
+
+// A holder has 100 ms to die, so no other test may start its processes and take the CPUs at that moment.
+t.test('holders that are cut off', async (t) => {
+  t.jobs = jobs
+  for (const [name, runtime] of Object.entries(runtimes)) testCuttingOff(t, name, runtime)
+})
