@@ -4,7 +4,7 @@ import { built, fromRoot } from '../../support/checkout.ts'
 import type { TrustStore } from '../conformance/connections/cases.ts'
 import { runConnectionCases } from '../conformance/connections/driver.ts'
 import { runMatrix, startTestbed } from '../conformance/driver.ts'
-import { features, recipes } from '../conformance/protocol.ts'
+import { features, hasFeature, recipes } from '../conformance/protocol.ts'
 import { runtimes } from './runtimes.ts'
 
 t.setTimeout(1_800_000)
@@ -31,7 +31,8 @@ const differences: Readonly<Record<string, readonly string[]>> = {
 for (const [name, runtime] of Object.entries(runtimes)) {
   t.test(`the client passes every cell on ${name}`, { timeout }, async (t) => {
     const supported = await runMatrix(t, await startTestbed(t), { name, command: [...runtime, adapter] })
-    t.has(supported, { recipes, features }, 'no cell is left out')
+    const lacking = features.filter((feature) => !hasFeature(supported, feature))
+    t.same([supported.recipes, lacking], [recipes, []], 'no cell is left out')
   })
 
   t.test(`the client passes the connection cases on ${name}`, { timeout }, async (t) => {
