@@ -26,6 +26,14 @@ jobs:
         with:
           distribution: temurin
           java-version: 25
+      - name: Let the runner's older Maven install the one that the Java client requires
+        working-directory: ${{ runner.temp }}
+        env:
+          VERSION: 3.10.3
+        run: |
+          mvn --batch-mode --quiet org.apache.maven.plugins:maven-dependency-plugin:3.11.0:unpack \
+            "-Dartifact=org.apache.maven:apache-maven:$VERSION:tar.gz:bin" "-DoutputDirectory=$PWD"
+          echo "$PWD/apache-maven-$VERSION/bin" >>"$GITHUB_PATH"
       - uses: azure/setup-helm@9bc31f4ebc9c6b171d7bfbaa5d006ae7abdb4310 # v5.0.1
       # It installs the generator of the manual's site.
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0

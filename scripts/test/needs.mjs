@@ -100,7 +100,7 @@ export function conda(directory, program, packages) {
 }
 
 /**
- * A program in PATH, in the given version or a later one. It comes from conda-forge if the machine has none, or an older one.
+ * A program in PATH, in the given version or a later one. The fallback provides it if the machine has none, or an older one.
  * @param {string} minimum
  * @param {Need & { path: string }} fallback
  * @param {string} versionArgument Makes the program print its version, before any other number.
@@ -128,10 +128,34 @@ export const go = atLeast('1.27', conda('holdfast-go/1.27', 'go', ['go=1.27']), 
 export const pythonInPath = atLeast('3.15', conda('holdfast-python/in-path', 'python3', ['python=3.15']), '--version')
 
 const jdk = atLeast('25', conda('holdfast-jdk/25', 'javac', ['openjdk=25']), '--version')
-// This environment has its own JDK, which also comes first in PATH.
-const maven = atLeast('3.10', conda('holdfast-maven/3.10', 'mvn', ['maven=3.10', 'openjdk=25']), '--version')
+const dependencyPlugin = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0'
+const maven = atLeast('3.10', mavenDistribution('3.10.3'), '--version')
 // Maven would prefer this JDK, which may be older, to the one in PATH.
 delete process.env.JAVA_HOME
+
+/**
+ * Maven's own distribution, in the cache. conda-forge only has an older Maven, which downloads it.
+ * @param {string} version
+ * @returns {Need & { path: string }}
+ */
+function mavenDistribution(version) {
+  const older = conda('holdfast-maven/conda', 'mvn', ['maven', 'openjdk=25'])
+  const parent = join(cache, 'holdfast-maven')
+  async function install() {
+    await older.install()
+    const artifact = `-Dartifact=org.apache.maven:apache-maven:${version}:tar.gz:bin`
+    await run(
+      older.path,
+      '--batch-mode',
+      '--quiet',
+      `${dependencyPlugin}:copy`,
+      artifact,
+      `-DoutputDirectory=${parent}`,
+    )
+    await run('tar', '--extract', '--file', join(parent, `apache-maven-${version}-bin.tar.gz`), '--directory', parent)
+  }
+  return { path: join(parent, `apache-maven-${version}`, 'bin/mvn'), obstacle: older.obstacle, install }
+}
 
 /** @type {Need} A JDK and Maven. */
 const java = {
@@ -227,7 +251,7 @@ export function pythonPackages(python, { name, manifest }) {
  * @returns {Need}
  */
 export function mavenPackages(name, manifest) {
-  const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies'
+  const goal = `${dependencyPlugin}:copy-dependencies`
   async function install() {
     await java.install()
     await installManifest(name, manifest, async (directory) => {
