@@ -16,6 +16,7 @@ t.test('`npx holdfast` builds a clone only while the command that npx starts is 
     spawnSync(process.execPath, ['scripts/prepare.mjs'], { cwd: clone, env: { npm_command: 'exec' } }).status
   cpSync(join(root, 'scripts'), join(clone, 'scripts'), { recursive: true, dereference: true })
   add('node_modules/typescript/bin/tsc', 'process.exit(7)')
+  add('src/cli/main.ts')
   add('build/src/cli/main.js')
   t.equal(prepare(), 7, 'the compiler runs in a clone that an earlier release has built')
   add(JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).bin.holdfast)
