@@ -61,7 +61,8 @@ export const acquireCells: ClusterCells = {
       await operator.heldForAnother(kept, 1000)
       assert.deepEqual(await tokensOf(scene, locks), tokens, 'all locks stay held while the work stops')
       await holder.finish('lock_lost')
-      assert.deepEqual(await tokensOf(scene, locks), [])
+      assert.deepEqual(await operator.tokensOf(kept), [])
+      await operator.untilFree(revoked)
     },
   },
 }

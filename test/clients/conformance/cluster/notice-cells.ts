@@ -176,7 +176,7 @@ async function endGrant(scene: Scene, verb: 'revoke' | 'break', options: Partial
   if (verb === 'revoke')
     assert.deepEqual(await operator.tokensOf(lock), [token], 'the lock is held while the work stops')
   await holder.finish('lock_lost')
-  assert.deepEqual(await operator.tokensOf(lock), [])
+  await operator.untilFree(lock)
   await other.holder.expectHeld()
   await other.holder.finish()
 }

@@ -61,6 +61,11 @@ export class Operator {
     await until(`${lock} has ${count} waiters`, hasWaiters, 200)
   }
 
+  /** A client may release a lost lock in the background, after it has reported the end of the work. */
+  async untilFree(lock: string): Promise<void> {
+    await until(`${lock} is free`, async () => (await this.tokensOf(lock)).length === 0, 200)
+  }
+
   /** Waits until the grant of a lock has grown older by this much. Throws if it ends. */
   async heldForAnother(lock: string, ms: number): Promise<void> {
     const [first] = (await this.inspect(lock)).holders
