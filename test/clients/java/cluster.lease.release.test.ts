@@ -6,5 +6,6 @@ import { adapter } from '../../support/toolchains/java.ts'
 t.setTimeout(1_800_000)
 
 t.test('the client passes the cluster cells', { timeout: 900_000 }, async (t) => {
-  t.same(await runClusterCells(t, adapter), [], 'the adapter has every feature')
+  // With nine JVMs that start at once on two cores, a first TLS handshake takes so long that it counts as an outage.
+  t.same(await runClusterCells(t, { ...adapter, concurrency: 1 }), [], 'the adapter has every feature')
 })

@@ -13,9 +13,6 @@ import { Scene } from './scene.ts'
 import type { ClusterCell } from './scene.ts'
 import { watchCells } from './watch-cells.ts'
 
-/** The limit for each route. Cells mostly wait, but each starts a process. */
-const concurrency = 3
-
 const cells = { ...noticeCells, ...watchCells, ...observerCells, ...listenerCells, ...acquireCells }
 
 export interface ClusterSubject {
@@ -23,11 +20,13 @@ export interface ClusterSubject {
   /** Chooses the cells by their titles. The default is all. */
   readonly select?: RegExp
   readonly routes?: readonly Route[]
+  /** How many cells run at once on each route. Cells mostly wait, but each starts a process. The default is 3. */
+  readonly concurrency?: number
 }
 
 /** Makes one assertion for each cell and route, and returns the cluster features that the adapter lacks. */
 export async function runClusterCells(t: Test, subject: ClusterSubject): Promise<Feature[]> {
-  const { command, select = /./, routes = allRoutes } = subject
+  const { command, select = /./, routes = allRoutes, concurrency = 3 } = subject
   const adapter = await startAdapter(t, command)
   adapter.signal('SIGKILL')
   const supported = Object.entries(cells).filter(([title, { needs }]) => {
@@ -37,17 +36,18 @@ export async function runClusterCells(t: Test, subject: ClusterSubject): Promise
     return missing === undefined
   })
   t.ok(supported.length > 0, 'at least one cell is selected')
-  await Promise.all(routes.map((route) => runRoute(t, { route, command, cells: supported })))
+  await Promise.all(routes.map((route) => runRoute(t, { route, command, concurrency, cells: supported })))
   return clusterFeatures.filter((feature) => !hasFeature(adapter, feature))
 }
 
 interface RoutePlan {
   readonly route: Route
   readonly command: readonly string[]
+  readonly concurrency: number
   readonly cells: readonly (readonly [title: string, cell: ClusterCell])[]
 }
 
-async function runRoute(t: Test, { route, command, cells: selected }: RoutePlan): Promise<void> {
+async function runRoute(t: Test, { route, command, concurrency, cells: selected }: RoutePlan): Promise<void> {
   const own = selected.filter(([, cell]) => (cell.route ?? route) === route)
   if (own.length === 0) return
   const deployment = await Deployment.start(t, route)
