@@ -1,6 +1,6 @@
 // Compiles and runs the Go code of the manual, with a real node, gocron and Prometheus's client.
 import t from 'tap'
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { testExample } from '../../support/docs/run-example.ts'
 import { root } from '../../support/checkout.ts'
@@ -66,7 +66,9 @@ t.test('the port from etcd hands over membership and leadership together', { ...
   const imports = ['context', 'encoding/json', 'time', 'holdfast.invalid/holdfast'].map((path) => `import "${path}"`)
   const heading = "From etcd's Go package `concurrency`"
   const port = printedCode({ page: 'docs/reference/migrating.md', heading, language: 'go' })
+  const emptied = readdirSync(directory).map((file) => [join(directory, file), 'package main'])
   const built = await build(t, directory, {
+    ...Object.fromEntries(emptied),
     [join(directory, 'main.go')]: readFileSync(join(root, 'test/clients/go/etcd-port/main.go'), 'utf8'),
     [join(directory, 'port.go')]: ['package main', ...imports, port].join('\n'),
   })
