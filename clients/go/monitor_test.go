@@ -202,6 +202,19 @@ func TestNewLeaderBehindGatewaysMovesTheCallsUnlessThereIsOnlyOne(t *testing.T) 
 	}
 }
 
+func TestLateNoticeBehindGatewaysMovesNoCallThatKnowsTheNewLeader(t *testing.T) {
+	simulateNotices(t, func(t *testing.T, f *fakeCluster) {
+		f.holdElsewhere()
+		f.startWaiters(f.client(Config{}, "x", "y"), 1)
+		advance(2 * monitorDelay)
+		f.change(func(s *fakeState) { s.leader = "http://b" })
+		advance(2 * longPoll)
+		before := f.nodesOf("acquire")
+		f.electLeader("b")
+		wantEqual(t, "nodes", f.nodesOf("acquire"), before)
+	})
+}
+
 func TestMonitorLeavesTheNodeThatGetsTheCalls(t *testing.T) {
 	simulateNotices(t, func(t *testing.T, f *fakeCluster) {
 		lock := f.holdWithMonitor(f.client(Config{}, "a"))

@@ -160,11 +160,13 @@ func (r *router) isForeign(header http.Header) bool {
 func (r *router) changeLeader(former, address string, source *pool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// Behind a gateway, or under another host name, the former leader may be the node that gets the calls.
+	// Behind a gateway, or under another host name, the former leader may be the node that gets the calls,
+	// unless a response has already named the successor.
 	i := r.index(former)
 	suspect := r.pools[max(i, 0)]
+	isNews := r.leaderEndpoint() != parseOrigin(address, "http")
 	r.learnLeader(address, r.now())
-	if len(r.pools) > 1 && (i >= 0 || suspect != source) {
+	if len(r.pools) > 1 && (i >= 0 || isNews && suspect != source) {
 		suspect.markAttemptsLate()
 	}
 }

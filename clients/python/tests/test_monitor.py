@@ -198,6 +198,18 @@ def test_a_new_leader_moves_a_queued_waiter(client, nodes, clock, operator, name
     assert (nodes[0].count("acquire"), nodes[1].count("acquire"), nodes[1].count("renew")) == (2, 1, 0)
 
 
+def test_a_late_notice_behind_gateways_moves_no_call_that_knows_the_new_leader(client, nodes, clock, name):
+    router = client._process.transport.router
+    with client.lock(name):
+        stream = connect(client, nodes[1], clock, leader="http://former:1")
+        router.record_leader("http://successor:1")
+        with mock.patch.object(type(router.current), "ring_alarm") as ring_alarm:
+            tell(client, stream, "leader", leader="http://successor:1")
+            assert ring_alarm.call_count == 0
+            tell(client, stream, "leader", leader="http://third:1")
+            assert ring_alarm.call_count == 1
+
+
 def test_a_stream_leaves_the_node_to_which_the_calls_have_moved(streaming_nodes, clock, name, monkeypatch):
     monkeypatch.setattr("random.random", lambda: 0)
     nodes = streaming_nodes(3)

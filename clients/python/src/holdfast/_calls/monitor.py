@@ -294,8 +294,9 @@ class Monitor:
         if former_url in (None, url):
             return
         former = self._router.pool_at(former_url)
-        if former is None and self._router.current is not stream_pool:
-            # The client knows the nodes by other addresses, so its calls may be at the former leader.
+        if former is None and self._router.current is not stream_pool and self._router.leader_url != url:
+            # The client knows the nodes by other addresses. No response has named the successor yet, so its calls may
+            # be at the former leader.
             former = self._router.current
         self._router.record_leader(url)
         if former is not None:

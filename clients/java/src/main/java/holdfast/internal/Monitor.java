@@ -263,10 +263,12 @@ final class Monitor implements NoticeStream.Handler {
   }
 
   private void leaveFormerLeader(String successor) {
-    // Behind gateways, the client cannot tell which endpoint leads to the former leader.
-    Pool former = router.find(leader).orElse(router.preferred());
+    // Behind gateways, the client cannot tell which endpoint leads to the former leader. It
+    // suspects the one that it calls, unless a response has already named the successor.
+    Pool suspect = router.leader().equals(successor) ? null : router.preferred();
+    Pool former = router.find(leader).orElse(suspect);
     router.learnLeader(successor);
-    if (stream != null && former != stream.pool) {
+    if (former != null && stream != null && former != stream.pool) {
       transport.hedgeCallsAt(former);
     }
   }

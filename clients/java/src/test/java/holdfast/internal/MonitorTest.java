@@ -91,7 +91,7 @@ class MonitorTest extends VirtualTimeFixture {
 
   @Test
   void newLeaderMakesCallsAtTheFormerOneHedge() throws Exception {
-    onLoop(() -> learnLeader(called));
+    onLoop(() -> learnLeader(called.url()));
     BlockingQueue<Exchange> polls = called.intercept("/a");
     other.respond("/a", "{}");
     Exchange stream = requestStream().beginStream();
@@ -100,9 +100,9 @@ class MonitorTest extends VirtualTimeFixture {
     polls.take();
 
     notice(stream, "{type: leader, leader: null}");
-    notice(stream, leaderNotice(called));
+    notice(stream, leaderNotice(called.url()));
     assertEquals(0, other.count("/a"));
-    stream.send("", leaderNotice(other));
+    stream.send("", leaderNotice(other.url()));
     assertEquals(other.url(), call.await(new Cancellation()).pool().endpoint.toString());
 
     BlockingQueue<Exchange> moved = called.intercept(NOTICES);
@@ -112,17 +112,36 @@ class MonitorTest extends VirtualTimeFixture {
 
   @Test
   void leaderThatFailsBeforeTheStreamOpensIsLeftToo() throws Exception {
-    onLoop(() -> learnLeader(called));
+    onLoop(() -> learnLeader(called.url()));
     BlockingQueue<Exchange> polls = called.intercept("/a");
     other.respond("/a", "{}");
     Request poll = Request.post("/a", new Json().put("pollMs", HOUR_MS)).expecting(_ -> true);
     Call call = engine.transport.send(poll, HOUR_MS);
     polls.take();
     engine.transport.monitor.addUser(nowMs.get());
-    onLoop(() -> learnLeader(other));
+    onLoop(() -> learnLeader(other.url()));
     advance(1000);
-    streams.take().beginStream().send("", leaderNotice(other));
+    streams.take().beginStream().send("", leaderNotice(other.url()));
     call.await(new Cancellation());
+  }
+
+  @Test
+  void lateNoticeBehindGatewaysMovesNoCallThatKnowsTheNewLeader() throws Exception {
+    BlockingQueue<Exchange> polls = called.intercept("/a");
+    other.respond("/a", "{}");
+    Exchange stream = requestStream().beginStream();
+    notice(stream, leaderNotice("http://former:1"));
+    Request poll = Request.post("/a", new Json().put("pollMs", HOUR_MS)).expecting(_ -> true);
+    Call call = engine.transport.send(poll.priority(Priority.LONG_POLL), HOUR_MS);
+    polls.take();
+
+    onLoop(() -> learnLeader("http://successor:1"));
+    onLoop(() -> engine.transport.lastFailure = "none");
+    notice(stream, leaderNotice("http://successor:1"));
+    settle();
+    assertEquals("none", onLoop(() -> engine.transport.lastFailure));
+    stream.send("", leaderNotice("http://third:1"));
+    assertEquals(other.url(), call.await(new Cancellation()).pool().endpoint.toString());
   }
 
   @Test
@@ -153,7 +172,7 @@ class MonitorTest extends VirtualTimeFixture {
     Exchange stream = requestStream().beginStream();
     BlockingQueue<Exchange> renewals = other.intercept("/renew");
     BlockingQueue<Exchange> atCalled = called.intercept("/renew");
-    notice(stream, leaderNotice(called));
+    notice(stream, leaderNotice(called.url()));
     Call call = engine.transport.send(new Subject().renewal(), timeoutMs);
     Exchange late = atCalled.take();
     advance(afterMs);
@@ -188,7 +207,7 @@ class MonitorTest extends VirtualTimeFixture {
     Exchange stream = requestStream().beginStream();
     BlockingQueue<Exchange> atOther = other.intercept("/renew");
     BlockingQueue<Exchange> atCalled = called.intercept("/renew");
-    notice(stream, leaderNotice(called));
+    notice(stream, leaderNotice(called.url()));
     advance(1000);
     Call call = engine.transport.send(new Subject().renewal().priority(priority), HOUR_MS);
     atCalled.take();
@@ -207,7 +226,7 @@ class MonitorTest extends VirtualTimeFixture {
     Exchange stream = requestStream().beginStream();
     BlockingQueue<Exchange> atOther = other.intercept("/renew");
     BlockingQueue<Exchange> atCalled = called.intercept("/renew");
-    notice(stream, leaderNotice(called));
+    notice(stream, leaderNotice(called.url()));
     Call call = engine.transport.send(new Subject().renewal(), HOUR_MS);
     atCalled.take();
     advance(2000);
@@ -244,10 +263,10 @@ class MonitorTest extends VirtualTimeFixture {
       engine.hints.addGrant(token, newLease(HOUR_MS), () -> renewedAt.add(nowMs.get()));
     }
     Exchange stream = requestStream().beginStream();
-    notice(stream, leaderNotice(called));
+    notice(stream, leaderNotice(called.url()));
     advance(2000);
     assertTrue(onLoop(renewedAt::size) < 200);
-    notice(stream, leaderNotice(other));
+    notice(stream, leaderNotice(other.url()));
     advance(19_000);
     assertEquals(1000, onLoop(renewedAt::size));
   }
@@ -291,13 +310,13 @@ class MonitorTest extends VirtualTimeFixture {
     TestNode.until(() -> !marker.isHeld());
   }
 
-  private boolean learnLeader(FakeNode leader) {
-    engine.transport.router.learnLeader(leader.url());
+  private boolean learnLeader(String address) {
+    engine.transport.router.learnLeader(address);
     return true;
   }
 
-  private static String leaderNotice(FakeNode leader) {
-    return new Json().put("type", "leader").put("leader", leader.url()).toString();
+  private static String leaderNotice(String address) {
+    return new Json().put("type", "leader").put("leader", address).toString();
   }
 
   private Lease newLease(long renewAt) {
