@@ -68,7 +68,8 @@ def test_the_first_hedge_follows_the_response_times(client, nodes, clock, respon
     if response_time is not None:
         make_slow_call(client, nodes[0], clock, response_time)
     assert time_to_leave(client, nodes[0], clock) == pytest.approx(expected, abs=0.01)
-    requests = len(nodes[0].methods)
+    requests = 1 if response_time is None else 2
+    until(lambda: len(nodes[0].methods) == requests)
     client.leader("a")
     assert (len(nodes[0].methods), len(nodes[1].methods)) == (requests, 2)
 
