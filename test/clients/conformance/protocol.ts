@@ -11,7 +11,7 @@ export type WorkerRecipe = (typeof workerRecipes)[number]
 type ReadingRecipe = 'inspect' | 'list'
 
 /** The recipes of the cluster cells. Each comes with the feature of its name, and `listen` with `listener`. */
-type ClusterRecipe = 'tryLock' | 'withLocks' | 'observe' | 'watch' | 'listen'
+type ClusterRecipe = 'tryLock' | 'withLocks' | 'observe' | 'watch' | 'listen' | 'runInSession' | 'view'
 
 /** The parts of the protocol that an adapter has only if it lists them in `features`. */
 export const features = [
@@ -24,7 +24,18 @@ export const features = [
   'inspect',
 ] as const
 /** Like `features`, for the parts that only the cluster cells use. */
-export const clusterFeatures = ['tryLock', 'withLocks', 'observe', 'watch', 'listener', 'hints', 'notices'] as const
+export const clusterFeatures = [
+  'tryLock',
+  'withLocks',
+  'observe',
+  'watch',
+  'listener',
+  'hints',
+  'notices',
+  'runInSession',
+  'setMetadata',
+  'view',
+] as const
 /** The parts that an adapter has unless it lists them in `without`. */
 const defaultFeatures = ['modes', 'close', 'limits'] as const
 export type Feature =
@@ -80,7 +91,9 @@ export interface Start extends WorkerOptions {
   readonly metadata?: Readonly<Record<string, unknown>>
   /** The names that `withLocks` uses instead of `lock`. */
   readonly locks?: readonly string[]
-  /** Whether `watch` takes `lock` as a prefix. */
+  /** Whether `runInSession` takes `lock` as its member lock, with `metadata`. */
+  readonly member?: true
+  /** Whether `watch` or `view` takes `lock` as a prefix. */
   readonly prefix?: true
   /** The ID of the event after which `watch` resumes. */
   readonly after?: string
@@ -102,6 +115,8 @@ export type Command =
   | { readonly command: 'check' | 'return' | 'throw' | 'closeInside' | 'closeSession' | 'stop' }
   | { readonly command: 'close'; readonly timeoutMs?: number }
   | { readonly command: 'shiftClock'; readonly byMs: number }
+  | { readonly command: 'setMetadata'; readonly metadata: Readonly<Record<string, unknown>> }
+  | { readonly command: 'proclaim'; readonly value: string }
 
 export type EnvironmentCommand =
   | ({ readonly command: 'start' } & EnvironmentStart)
@@ -124,6 +139,19 @@ export interface EventReport {
   readonly endedBy?: string | null
 }
 
+/** A holder in a view. A holder without metadata has null or an empty object. */
+export interface ViewedHolder {
+  readonly lock: string
+  readonly token: number
+  readonly metadata: unknown
+  readonly revoked: boolean
+}
+
+/** A call of a view's listener. */
+export type ChangeReport =
+  | ({ readonly report: 'change'; readonly type: 'added' | 'changed' | 'removed' } & ViewedHolder)
+  | { readonly report: 'change'; readonly type: 'synced' | 'stale' }
+
 /** An event of the client's listener. */
 export interface ListenerReport {
   readonly report: 'heard'
@@ -138,6 +166,10 @@ export interface ListenerReport {
 export type Report =
   | EventReport
   | ListenerReport
+  | ChangeReport
+  | { readonly report: 'viewing' }
+  | { readonly report: 'viewed'; readonly synced: boolean; readonly holders: readonly ViewedHolder[] }
+  | { readonly report: 'updated'; readonly code: string | null }
   | { readonly report: 'listening' }
   | { readonly report: 'leader'; readonly token: number | null; readonly value: unknown }
   | { readonly report: 'queued'; readonly sequence: number; readonly position: number | null }
@@ -147,6 +179,8 @@ export type Report =
       readonly token: number
       readonly sequence?: number
       readonly tokens?: readonly number[]
+      /** Only from `runInSession`: the ID of the work's session. */
+      readonly session?: string
     }
   | { readonly report: 'stopped'; readonly code: string; readonly endedBy: string | null }
   | { readonly report: 'checked'; readonly held: boolean }
