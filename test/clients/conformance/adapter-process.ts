@@ -13,6 +13,8 @@ export interface Channel {
   listen(listener: (report: Report) => void): void
   /** Resolves with the cell's next report, other than `closed`. */
   next(): Promise<Report>
+  /** The reports that `next` has not returned yet. */
+  unread(): readonly Report[]
   /** Resolves when the adapter has reported `closed`, which may overtake other reports. */
   closed(): Promise<unknown>
 }
@@ -76,6 +78,7 @@ export async function startAdapter(
       send: (command) => void child.stdin.write(`${JSON.stringify({ cell, ...command })}\n`),
       listen: (listener) => void changes.on(cell, () => (queueOf(cell).splice(0) as Report[]).forEach(listener)),
       next: () => take<Report>(cell),
+      unread: () => [...queueOf(cell)] as Report[],
       closed: () => take(`${cell} closed`),
     }),
   }

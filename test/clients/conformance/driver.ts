@@ -19,6 +19,7 @@ import { partitionCells } from './partition-cells.ts'
 import { hasFeature, recipes, workerRecipes } from './protocol.ts'
 import type { Feature, Hello, Recipe } from './protocol.ts'
 import { readingCells } from './reading-cells.ts'
+import { revisionCells } from './revision-cells.ts'
 import { scheduleCells } from './schedule-cells.ts'
 import { appliesInSession, sessionCells } from './session-cells.ts'
 
@@ -82,8 +83,9 @@ export function plansFor(adapter: Hello): Plan[] {
     )
   const ofLocks = lockPlansFor(adapter)
   const ofSessions = hasFeature(adapter, 'sessions') ? sessionPlans(ofLocks) : []
-  const ofReading = plansOf(readingCells).filter(({ needs = [] }) => needs.every((need) => hasFeature(adapter, need)))
-  return [...ofLocks, ...ofWorkers, ...ofSessions, ...ofReading]
+  const optional = plansOf({ ...readingCells, ...revisionCells })
+  const ofFeatures = optional.filter(({ needs = [] }) => needs.every((need) => hasFeature(adapter, need)))
+  return [...ofLocks, ...ofWorkers, ...ofSessions, ...ofFeatures]
 }
 
 function plansOf(cells: Readonly<Record<string, Fault>>): Plan[] {

@@ -7,13 +7,27 @@ import { acquireCells } from './acquire-cells.ts'
 import { Deployment, routes as allRoutes } from './deployment.ts'
 import type { Route } from './deployment.ts'
 import { listenerCells } from './listener-cells.ts'
+import { memberCells } from './member-cells.ts'
+import { metadataCells } from './metadata-cells.ts'
 import { noticeCells } from './notice-cells.ts'
 import { observerCells } from './observer-cells.ts'
+import { reopeningCells } from './reopening-cells.ts'
 import { Scene } from './scene.ts'
 import type { ClusterCell } from './scene.ts'
+import { viewCells } from './view-cells.ts'
 import { watchCells } from './watch-cells.ts'
 
-const cells = { ...noticeCells, ...watchCells, ...observerCells, ...listenerCells, ...acquireCells }
+const cells = {
+  ...noticeCells,
+  ...watchCells,
+  ...observerCells,
+  ...listenerCells,
+  ...acquireCells,
+  ...reopeningCells,
+  ...memberCells,
+  ...metadataCells,
+  ...viewCells,
+}
 
 export interface ClusterSubject {
   readonly command: readonly string[]
@@ -53,10 +67,10 @@ async function runRoute(t: Test, { route, command, concurrency, cells: selected 
   const deployment = await Deployment.start(t, route)
   const variables = route === 'plaintext' ? {} : { HOLDFAST_CA_FILE: deployment.caFile }
   const run = async (title: string, { play }: ClusterCell): Promise<void> => {
-    using scene = await Scene.open(deployment, await startAdapter(t, command, variables))
+    using scene = await Scene.open(deployment, () => startAdapter(t, command, variables))
     const failure = await play(scene).then(
       () => null,
-      (error: Error) => `${error.stack}\n${scene.adapter.log()}`,
+      (error: Error) => `${error.stack}\n${scene.log()}`,
     )
     // The title has the reason too, because summaries show only titles.
     const reason = failure === null ? '' : `: ${failure.replaceAll(/\s+/g, ' ').slice(0, 300)}`

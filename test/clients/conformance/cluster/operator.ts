@@ -9,8 +9,21 @@ import type { Deployment } from './deployment.ts'
 /** No regular renewal of such a lease falls within a cell, so a holder can learn of its end only from a hint. */
 export const longTtlMs = 3_600_000
 
+interface HolderView {
+  readonly token: number
+  readonly heldMs: number
+  readonly session: string | null
+  readonly metadata: unknown
+}
+
+interface SessionView {
+  readonly session: string
+  readonly ttlMs: number
+}
+
 interface LockView {
-  readonly holders: readonly { readonly token: number; readonly heldMs: number }[]
+  readonly holders: readonly HolderView[]
+  readonly queue: readonly { readonly session: string | null; readonly waitedMs: number }[]
   readonly queueLength: number
   readonly severalCount?: number
 }
@@ -42,10 +55,33 @@ export class Operator {
     assert.equal(status, 200, `${verb}: ${text}`)
   }
 
-  async inspect(lock: string): Promise<LockView> {
-    const { status, text } = await this.#deployment.call(`/v1/locks/${encodeURIComponent(lock)}`, { method: 'GET' })
-    assert.equal(status, 200, text)
-    return JSON.parse(text)
+  async endSession(session: string, how: 'force' | 'revoke'): Promise<void> {
+    const { status, text } = await this.#deployment.call(`/v1/sessions/${session}?${how}=true`, { method: 'DELETE' })
+    assert(status < 300, `${how}: ${text}`)
+  }
+
+  inspect(lock: string): Promise<LockView> {
+    return this.#get(`/v1/locks/${encodeURIComponent(lock)}`)
+  }
+
+  /** The open sessions of all cells on the cluster. */
+  async sessions(): Promise<readonly SessionView[]> {
+    return (await this.#get<{ sessions: readonly SessionView[] }>('/v1/sessions?limit=1000')).sessions
+  }
+
+  async isOpen(session: string): Promise<boolean> {
+    return (await this.sessions()).some((each) => each.session === session)
+  }
+
+  async metadataOf(lock: string): Promise<unknown> {
+    const [holder] = (await this.inspect(lock)).holders
+    assert(holder !== undefined, `${lock} is held`)
+    return holder.metadata
+  }
+
+  /** Returns how a grant has ended, or undefined if it is held. */
+  async endOf(lock: string, token: number): Promise<unknown> {
+    return (await this.#post(lock, 'check', { token })).body['endedBy']
   }
 
   async tokensOf(lock: string): Promise<readonly number[]> {
@@ -76,6 +112,12 @@ export class Operator {
       assert(holder?.token === first.token, `${lock} is still held`)
       leftMs = first.heldMs + ms - holder.heldMs
     }
+  }
+
+  async #get<View>(path: string): Promise<View> {
+    const { status, text } = await this.#deployment.call(path, { method: 'GET' })
+    assert.equal(status, 200, text)
+    return JSON.parse(text)
   }
 
   #post(lock: string, verb: string, body: object): Promise<HttpResponse> {

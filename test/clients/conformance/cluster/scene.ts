@@ -20,6 +20,13 @@ export interface ClusterCell {
 
 export type ClusterCells = Readonly<Record<string, ClusterCell>>
 
+interface SceneParts {
+  readonly deployment: Deployment
+  readonly adapter: Adapter
+  readonly balancer: Balancer | null
+  readonly startAdapter: () => Promise<Adapter>
+}
+
 export class Scene implements Disposable {
   readonly deployment: Deployment
   readonly adapter: Adapter
@@ -27,23 +34,28 @@ export class Scene implements Disposable {
   /** The cell's lock. The names of its further locks start with this one. */
   readonly lock = `cells/${randomUUID()}`
   readonly #balancer: Balancer | null
+  readonly #startAdapter: () => Promise<Adapter>
+  readonly #adapters: Adapter[]
   #credentials: Pick<Start, 'key' | 'keyFile'>
   #calls = 0
 
-  private constructor(deployment: Deployment, adapter: Adapter, balancer: Balancer | null) {
+  private constructor({ deployment, adapter, balancer, startAdapter }: SceneParts) {
     this.deployment = deployment
     this.adapter = adapter
     this.operator = new Operator(deployment)
     this.#balancer = balancer
+    this.#startAdapter = startAdapter
+    this.#adapters = [adapter]
     this.#credentials = { key: deployment.clientKey }
   }
 
-  static async open(deployment: Deployment, adapter: Adapter): Promise<Scene> {
-    if (deployment.route !== 'gateway') return new Scene(deployment, adapter, null)
+  static async open(deployment: Deployment, startAdapter: () => Promise<Adapter>): Promise<Scene> {
+    const parts = { deployment, adapter: await startAdapter(), startAdapter }
+    if (deployment.route !== 'gateway') return new Scene({ ...parts, balancer: null })
     // The gateway prefers the leader, so that its failure hits all calls and streams of the client.
     const leader = await deployment.leader()
     const chooseNode = (): string => (deployment.isRunning(leader) ? leader.url : deployment.url)
-    return new Scene(deployment, adapter, await Balancer.open(deployment.identity, chooseNode))
+    return new Scene({ ...parts, balancer: await Balancer.open(deployment.identity, chooseNode) })
   }
 
   get balancer(): Balancer {
@@ -65,13 +77,25 @@ export class Scene implements Disposable {
     this.#credentials = { keyFile }
   }
 
+  /** Starts another process with a client of its own, which `start` accepts. */
+  async addProcess(): Promise<Adapter> {
+    const adapter = await this.#startAdapter()
+    this.#adapters.push(adapter)
+    return adapter
+  }
+
+  /** What all processes of the cell have written to stderr. */
+  log(): string {
+    return this.#adapters.map((adapter) => adapter.log()).join('\n')
+  }
+
   /** Starts a call of the client, by default for the cell's lock and with a TTL of an hour. */
-  start(recipe: Start['recipe'], options: Partial<Start> = {}): Caller {
+  start(recipe: Start['recipe'], options: Partial<Start> = {}, adapter = this.adapter): Caller {
     const { deployment, lock } = this
     const ofNodes = deployment.nodes.map((node) => deployment.endpointOf(node))
     const endpoints = this.#balancer === null ? ofNodes : [this.#balancer.endpoint]
     const connection = { endpoint: endpoints[0] ?? '', endpoints, ...this.#credentials }
-    const channel = this.adapter.channel(`call ${this.#calls++}`)
+    const channel = adapter.channel(`call ${this.#calls++}`)
     channel.send({ command: 'start', recipe, lock, ttlMs: longTtlMs, mode: 'exclusive', ...connection, ...options })
     return new Caller(channel)
   }
@@ -92,7 +116,7 @@ export class Scene implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.adapter.signal('SIGKILL')
+    for (const adapter of this.#adapters) adapter.signal('SIGKILL')
     this.#balancer?.[Symbol.dispose]()
   }
 }
@@ -106,9 +130,7 @@ export class Caller {
   }
 
   async next<Kind extends Report['report']>(kind: Kind): Promise<Extract<Report, { report: Kind }>> {
-    const report = await this.channel.next()
-    assert.equal(report.report, kind, `expected the report ${kind}, but got ${JSON.stringify(report)}`)
-    return report as Extract<Report, { report: Kind }>
+    return asKind(await this.channel.next(), kind)
   }
 
   /** Checks the next report. Fields that are not given may have any value. */
@@ -117,9 +139,25 @@ export class Caller {
     assert.deepEqual(report, { ...report, ...expected })
   }
 
-  async expectHeld(): Promise<void> {
+  /** Like `next`, but passes over the reports of the error handler, which an outage or a lost session may cause. */
+  async nextAfterErrors<Kind extends Report['report']>(kind: Kind): Promise<Extract<Report, { report: Kind }>> {
+    let report = await this.channel.next()
+    while (report.report === 'error') report = await this.channel.next()
+    return asKind(report, kind)
+  }
+
+  assertNoReport(why: string): void {
+    assert.deepEqual(this.channel.unread(), [], `${why}, but got ${JSON.stringify(this.channel.unread())}`)
+  }
+
+  async expectHeld(held = true): Promise<void> {
     this.channel.send({ command: 'check' })
-    await this.expect({ report: 'checked', held: true })
+    await this.expect({ report: 'checked', held })
+  }
+
+  async setMetadata(metadata: Readonly<Record<string, unknown>>): Promise<void> {
+    this.channel.send({ command: 'setMetadata', metadata })
+    await this.expect({ report: 'updated', code: null })
   }
 
   expectLoss(endedBy: string | null): Promise<void> {
@@ -132,9 +170,14 @@ export class Caller {
     await this.expect({ report: 'settled', code })
   }
 
-  /** Ends an observer, which must have nothing more to report. */
+  /** Ends a call without running work, which must have nothing more to report. */
   async stop(): Promise<void> {
     this.channel.send({ command: 'stop' })
     await this.expect({ report: 'settled', code: null })
   }
+}
+
+export function asKind<Kind extends Report['report']>(report: Report, kind: Kind): Extract<Report, { report: Kind }> {
+  assert.equal(report.report, kind, `expected the report ${kind}, but got ${JSON.stringify(report)}`)
+  return report as Extract<Report, { report: Kind }>
 }
