@@ -29,14 +29,21 @@ export class Proclaimer {
     this.#send = send
   }
 
-  async proclaim(given: Proclamation['metadata'], options: CallOptions): Promise<void> {
+  /** `prepare` is called once all earlier updates have settled. It returns the metadata to send, or throws. */
+  async proclaim(
+    given: Proclamation['metadata'],
+    options: CallOptions,
+    prepare = (metadata: Proclamation['metadata']): Proclamation['metadata'] => metadata,
+  ): Promise<void> {
     checkMetadata(given)
     // Copy the metadata, because the caller may modify it while this update is queued.
-    const metadata: Proclamation['metadata'] = JSON.parse(JSON.stringify(given))
+    const copy: Proclamation['metadata'] = JSON.parse(JSON.stringify(given))
     const { signal, timeoutMs = this.#deps.timeoutMs } = options
     const { clock } = this.#deps.time
     const from = clock.now()
     const sendNext = (): Promise<void> => {
+      const metadata = prepare(copy)
+      checkMetadata(metadata)
       const leftMs = Math.max(1, Math.ceil(timeoutMs - elapsedMs({ from, to: clock.now() })))
       return this.#send({ metadata, revision: ++this.#revision, signal, timeoutMs: leftMs })
     }
@@ -55,7 +62,7 @@ export class Proclaimer {
   /** Resolves when all earlier updates have settled. */
   async #awaitEarlier(timeoutMs: number, signal: CallOptions['signal']): Promise<void> {
     if (signal?.aborted === true) throw aborted(signal)
-    const tooLate = 'unreachable: nothing was done, because an earlier proclaim() of this lock is still pending'
+    const tooLate = "unreachable: nothing was done, because an earlier update of this lock's metadata is still pending"
     let end = (): void => {}
     await new Promise((resolve, reject) => {
       const timer = this.#deps.time.setTimer(timeoutMs, () => reject(new HoldfastError('unreachable', tooLate)))

@@ -106,7 +106,12 @@ export abstract class HeldLease {
   assertHeld(): void {
     const reason = this.loss ?? this.#interruption
     if (reason !== null) throw reason
-    if (this.#state.kind !== 'held') throw lockLost({ ...this.subject, why: 'it was released' })
+    this.assertNotEnded()
+  }
+
+  /** Like `assertHeld`, but accepts a holder that has been asked to stop. */
+  protected assertNotEnded(): void {
+    if (this.state !== 'held') throw this.loss ?? lockLost({ ...this.subject, why: 'it was released' })
   }
 
   /** Calls `listener` once, when the lease is no longer held or being released. That may be at once. */

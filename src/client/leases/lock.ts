@@ -5,10 +5,9 @@ import type { PublishEnd } from '../runtime/channels.ts'
 import { leftMs, marginMs } from '../runtime/clock.ts'
 import type { CallOptions, ClientLock, OnLost } from '../types/locks.ts'
 import type { LeaseSubject, Loss } from '../types/errors.ts'
-import type { HeldRun } from '../types/status.ts'
+import type { HeldRun, UntypedMetadata } from '../types/status.ts'
 import type { ClientContext, EndOptions, OpenResource } from './context.ts'
 import { Proclaimer } from '../calls/proclaimer.ts'
-import type { Proclamation } from '../calls/proclaimer.ts'
 import type { Instant, Period } from '../runtime/clock.ts'
 import {
   categoryOf,
@@ -91,6 +90,8 @@ export class HeldLock extends HeldLease implements ClientLock, OpenResource {
   readonly run: HeldRun | null
   /** The end of work that may outlast its `withLock` call, as that of a partition does after a loss. */
   workEnded: Promise<void> | null = null
+  /** For a leader's lock, the latest metadata that the cluster has confirmed. Null for any other lock. */
+  leaderMetadata: UntypedMetadata | null = null
   readonly #context: ClientContext
   readonly #grant: GrantInfo
   readonly #keeper: LockKeeper
@@ -163,14 +164,36 @@ export class HeldLock extends HeldLease implements ClientLock, OpenResource {
     this.fence = await this.#orLost(this.#context.operations.downgrade({ ...options, lock, token, cluster }))
   }
 
-  async proclaim(metadata: Proclamation['metadata'], options: CallOptions = {}): Promise<void> {
-    checkOptions('lock.proclaim', options)
-    const { operations } = this.#context
-    this.#proclaimer ??= new Proclaimer(operations.proclaiming, (proclamation) => {
-      this.assertHeld()
-      return this.#orLost(operations.proclaim(this.name, this.token, { cluster: this.cluster, ...proclamation }))
+  async setMetadata(metadata: UntypedMetadata, options: CallOptions = {}): Promise<void> {
+    checkOptions('lock.setMetadata', options)
+    await this.#updates.proclaim(metadata, options, (given) => {
+      this.assertNotEnded()
+      return this.leaderMetadata === null ? given : { value: this.leaderMetadata['value'], ...given }
     })
-    await this.#proclaimer.proclaim(metadata, options)
+  }
+
+  async proclaim(metadata: UntypedMetadata, options: CallOptions = {}): Promise<void> {
+    checkOptions('lock.proclaim', options)
+    await this.#updates.proclaim(metadata, options, (given) => {
+      this.assertHeld()
+      return given
+    })
+  }
+
+  /** Replaces a leader's value, and keeps the other fields of its metadata. */
+  proclaimValue(value: unknown, options: CallOptions): Promise<void> {
+    return this.#updates.proclaim({ value }, options, (given) => {
+      this.assertHeld()
+      return { ...this.leaderMetadata, value: given['value'] }
+    })
+  }
+
+  get #updates(): Proclaimer {
+    const { operations } = this.#context
+    return (this.#proclaimer ??= new Proclaimer(operations.proclaiming, async (proclamation) => {
+      await this.#orLost(operations.proclaim(this.name, this.token, { cluster: this.cluster, ...proclamation }))
+      if (this.leaderMetadata !== null) this.leaderMetadata = proclamation.metadata
+    }))
   }
 
   /** A mistake in the options is reported after the release, so that it cannot keep the lock held. */

@@ -116,9 +116,8 @@ export class Candidate implements ClientElection, OpenResource {
       throw new HoldfastError('lock_lost', `lock_lost: this candidate is not the leader of ${this.name}`, {
         details: { lock: this.name },
       })
-    const metadata = { ...this.#metadata, value }
-    await office.proclaim(metadata, { signal: options.signal, timeoutMs: options.timeoutMs })
-    this.#metadata = metadata
+    await office.proclaimValue(value, { signal: options.signal, timeoutMs: options.timeoutMs })
+    this.#metadata = { ...this.#metadata, value }
   }
 
   resign(options: EndOptions = {}): Promise<void> {
@@ -200,6 +199,7 @@ export class Candidate implements ClientElection, OpenResource {
     if (isStopped() || lock.remainingMs() === 0) return 'lost'
     const ended = new Promise((resolve) => lock.whenEnded(resolve))
     const interrupted = whenAborted(lock.signal)
+    lock.leaderMetadata = this.#metadata
     candidacy.term = lock
     candidacy.leadership = lock
     for (const waiter of this.#waiters.splice(0)) waiter.resolve(lock)

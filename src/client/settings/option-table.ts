@@ -219,6 +219,7 @@ const checkedCalls = {
   'session.acquireAll': multiLock satisfies Checks<InSession<AcquireAllOptions>>,
   'session.withLocks': multiLock,
   'session.lead': campaign satisfies Checks<InSession<LeadOptions>>,
+  'lock.setMetadata': call,
   'lock.proclaim': call,
   'election.proclaim': call,
 }

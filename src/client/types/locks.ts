@@ -295,8 +295,16 @@ export interface ClientLock extends Lock {
    */
   release(options?: ReleaseOptions): Promise<void>
   /**
-   * Replaces the metadata that other clients see (at most 4 KiB as JSON). In an election, its `value` field is the
-   * leader's value. Updates take effect in call order.
+   * Replaces the whole metadata that other clients see (at most 4 KiB as JSON). Updates take effect in call order. A
+   * leader keeps its `value`, unless the new metadata has a field of that name.
+   *
+   * It also works after `signal` has aborted, for as long as the lock is held, so that work can announce that it is
+   * draining. Rejects with `lock_lost` once the lock is released or lost.
+   */
+  setMetadata(metadata: Readonly<Record<string, unknown>>, options?: CallOptions): Promise<void>
+  /**
+   * Like `setMetadata`, with two differences: it rejects once `signal` has aborted, and it also replaces a leader's
+   * value, which is the `value` field of the metadata.
    */
   proclaim(metadata: Readonly<Record<string, unknown>>, options?: CallOptions): Promise<void>
 }
@@ -557,7 +565,8 @@ export interface Election extends AsyncDisposable {
 /** The candidate that `LockClient.elect` returns. */
 export interface ClientElection<Value = unknown> extends Election {
   /**
-   * Changes the leader's `value`, also for later terms. Rejects with `lock_lost` if this candidate is not the leader.
+   * Changes the leader's `value`, also for later terms, and keeps the other fields of its metadata. Rejects with
+   * `lock_lost` if this candidate is not the leader.
    */
   proclaim(value: Value, options?: CallOptions): Promise<void>
 }
