@@ -1,16 +1,16 @@
 // Implements `lead`, which runs a function during each term of leadership until the function has finished.
 import { leftMs } from '../runtime/clock.ts'
 import type { Period } from '../runtime/clock.ts'
-import { categoryOf, closed, isHoldfastError } from '../types/errors.ts'
-import { report, runGuarded } from '../runtime/report.ts'
-import { listenTo } from '../runtime/stop-signal.ts'
+import { closed, isHoldfastError } from '../types/errors.ts'
 import type { AcquireOptions, ClientWork, LeadOptions } from '../types/locks.ts'
-import { campaignFailed, leaderMetadata, runCampaign } from './campaign.ts'
+import { campaignFailed, leaderMetadata } from './campaign.ts'
 import type { TermEnd } from './campaign.ts'
 import type { ClientContext } from '../leases/context.ts'
 import { rejectLazyResult } from './lazy-work.ts'
 import type { HeldLock } from '../leases/lock.ts'
 import type { Nested } from '../leases/scope.ts'
+import { superviseCampaign } from './supervisor.ts'
+import type { Supervisor } from './supervisor.ts'
 import { runUnderLock } from './with-lock.ts'
 import type { WorkContext } from './with-lock.ts'
 
@@ -26,56 +26,38 @@ export type EnterTerm = (name: string, options: Nested<AcquireOptions>) => Promi
 /** The scope and the resources are those of the client or session that the campaign ends with. */
 type LeadContext = WorkContext & Pick<ClientContext, 'closing'>
 
-type ErrorReporter = (subject: string, error: unknown) => void
-
-/**
- * Resolves when the work returns while still leading, or when the caller or the client stops the campaign. If `onError`
- * throws or rejects, that stops the campaign in the same way, and this call rejects.
- */
-export async function lead(
+/** Resolves when the work returns while still leading. It also ends as `superviseCampaign` describes. */
+export function lead(
   context: LeadContext,
   { name, options: given, work }: LeadRequest,
   enter: EnterTerm,
 ): Promise<void> {
-  const { signal: caller, onError } = given
-  if (caller?.aborted === true || context.closing.aborted) return
-  const stopping = new AbortController()
-  const leave = caller === undefined ? null : listenTo(caller, () => stopping.abort(caller.reason))
   let leadership: HeldLock | null = null
-  const leaveClient = listenTo(context.closing, () => {
-    leadership?.interrupt(closed('the client'))
-    stopping.abort()
-  })
-  const options = { ...given, signal: stopping.signal, waitMs: Infinity, metadata: leaderMetadata(given) }
-  const callbackErrors: unknown[] = []
-  const onCallbackError = (error: unknown): void => {
-    if (stopping.signal.aborted) return report(`onError of the election ${name} failed`, error)
-    callbackErrors.push(error)
-    stopping.abort(error)
+  const supervision = {
+    signal: given.signal,
+    onError: given.onError,
+    subject: `the election ${name}`,
+    onClientClosing: () => leadership?.interrupt(closed('the client')),
   }
-  // The campaign does not wait for the callback, which may be slow or may itself wait for the campaign to end.
-  const reportError: ErrorReporter = (subject, error) =>
-    onError === undefined ? report(subject, error) : void runGuarded(() => onError(error), onCallbackError)
-  try {
-    await runCampaign(context, {
-      signal: stopping.signal,
+  return superviseCampaign<HeldLock>(context, supervision, (supervisor) => {
+    const options = { ...given, signal: supervisor.signal, waitMs: Infinity, metadata: leaderMetadata(given) }
+    return {
       enter: (stop) => enter(name, { ...options, signal: stop }),
-      serve: (lock) => serveTerm(context, (leadership = lock), { name, options, work }, reportError),
-      onError: (error) => reportError(campaignFailed(name), error),
-    })
-  } finally {
-    leave?.()
-    leaveClient()
-    stopping.abort()
-  }
-  if (callbackErrors.length > 0) throw callbackErrors[0]
+      serve: (lock) => {
+        leadership = lock
+        lock.leaderMetadata = options.metadata
+        return serveTerm(context, lock, { name, options, work }, supervisor)
+      },
+      onError: (error) => supervisor.reportError(campaignFailed(name), error),
+    }
+  })
 }
 
 async function serveTerm(
   context: LeadContext,
   lock: HeldLock,
   request: LeadRequest,
-  reportError: ErrorReporter,
+  supervisor: Supervisor,
 ): Promise<TermEnd> {
   const { name, options } = request
   const { clock } = context.environment
@@ -102,9 +84,7 @@ async function serveTerm(
     const subject = hasFinished
       ? `the work of lead() has finished, but the release of the election ${name} failed`
       : `the work of lead() failed, so this client stepped down in the election ${name}`
-    if (!context.scope.hasEnded && options.signal?.aborted !== true) reportError(subject, error)
-    // Libraries have their own errors for an abort, so a failure during a shutdown is only a warning.
-    else if (categoryOf(error) !== 'canceled') report(subject, error)
+    supervisor.reportFailedTerm(subject, error)
     return hasFinished ? 'finished' : 'failed'
   }
 }
