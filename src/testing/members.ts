@@ -184,15 +184,22 @@ export async function readHolder(
 
 /** Releases the holder's lock, or closes its session. It is idempotent, and succeeds if the grant has already ended. */
 export async function endHold(members: Members, { lock, token, session }: Holder): Promise<void> {
-  const { status, body } =
-    session === null
-      ? await members.request({
-          method: 'POST',
-          url: `/v1/locks/${encodeURIComponent(lock)}/release`,
-          // With `once`, the run must not count as done when its holder loses the lock.
-          payload: { token, outcome: 'failed' },
-        })
-      : await members.request({ method: 'DELETE', url: `/v1/sessions/${encodeURIComponent(session)}` })
+  if (session !== null) return endSession(members, session)
+  const { status, body } = await members.request({
+    method: 'POST',
+    url: `/v1/locks/${encodeURIComponent(lock)}/release`,
+    // With `once`, the run must not count as done when its holder loses the lock.
+    payload: { token, outcome: 'failed' },
+  })
+  if (![200, 204, 412].includes(status)) throw unexpected(status, body)
+}
+
+/** Closes a session with all its locks. It is idempotent. */
+export async function endSession(members: Members, session: string): Promise<void> {
+  const { status, body } = await members.request({
+    method: 'DELETE',
+    url: `/v1/sessions/${encodeURIComponent(session)}`,
+  })
   if (![200, 204, 412].includes(status)) throw unexpected(status, body)
 }
 
