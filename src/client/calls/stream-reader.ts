@@ -27,6 +27,8 @@ export interface StreamReaderOptions extends Omit<WatchOptions, 'signal'> {
   readonly signal: StopSignal
   /** Called once for each outage that outlasts the timeout of a call. */
   readonly onOutage?: (error: HoldfastError) => void
+  /** Called whenever a stream has ended or could not be opened, before the next attempt. */
+  readonly onDisconnect?: () => void
   /** Called whenever an open stream is given up because not even its heartbeats arrive. */
   readonly onSilence?: () => void
   /** Called once when the key from a file is rejected, and with null when events arrive again. */
@@ -62,6 +64,7 @@ export class StreamReader implements AsyncIterable<Batch> {
         if (signal.aborted) return
         this.#onFailure(error)
       }
+      this.#options.onDisconnect?.()
       await this.#sleep(backoffMs(backoff, this.#failures++, this.#deps.environment.random()))
     }
   }

@@ -23,8 +23,10 @@ export type LeaseEnd =
   | { readonly kind: 'released' | 'unconfirmed' | 'abandoned' }
   | { readonly kind: 'lost'; readonly reason: HoldfastError }
 
-/** What closing needs to know of a lock. */
-export type LockLease = HeldLease & { readonly name: string; readonly token: number }
+/** What closing needs to know of a lock or session. */
+export type NamedLease = HeldLease & { readonly what: 'lock' | 'session'; readonly name: string }
+
+export type LockLease = NamedLease & { readonly token: number }
 
 type State =
   | { readonly kind: 'held'; readonly handle: LeaseHandle }

@@ -8,6 +8,7 @@
 import type { Timer, Timers } from '../runtime/clock.ts'
 import { warn } from '../runtime/report.ts'
 import { listenTo, Stopper, whenAborted } from '../runtime/stop-signal.ts'
+import type { Unconfirmed } from '../types/locks.ts'
 import type { EndOptions, Environment } from './context.ts'
 import type { LockLease } from './held-lease.ts'
 import type { RunningWork, WaitingMethod } from './running-work.ts'
@@ -125,7 +126,7 @@ function leaveToExpire(locks: readonly LockLease[]): void {
   )
 }
 
-export function listOf(locks: readonly { readonly name: string }[]): string {
-  const named = locks.slice(0, namedMax).map(({ name }) => `lock ${name}`)
+export function listOf(locks: readonly Unconfirmed[]): string {
+  const named = locks.slice(0, namedMax).map(({ what, name }) => `${what} ${name}`)
   return named.join(', ') + (locks.length > namedMax ? ` and ${locks.length - namedMax} more` : '')
 }

@@ -92,6 +92,8 @@ export class HeldLock extends HeldLease implements ClientLock, OpenResource {
   workEnded: Promise<void> | null = null
   /** For a leader's lock, the latest metadata that the cluster has confirmed. Null for any other lock. */
   leaderMetadata: UntypedMetadata | null = null
+  /** Called before a release is sent. */
+  beforeRelease: (() => void) | null = null
   readonly #context: ClientContext
   readonly #grant: GrantInfo
   readonly #keeper: LockKeeper
@@ -231,6 +233,7 @@ export class HeldLock extends HeldLease implements ClientLock, OpenResource {
     if (this.#context.resources.closed.aborted) return this.#releaseAfterClose(outcome)
     if (loss !== null) return this.#releaseLost(loss, options)
     if (run !== null && outcome !== undefined && this.state === 'held') this.#report = { outcome, cause }
+    this.beforeRelease?.()
     return this.endBy((isRetry) => this.#releaseHeld(options, isRetry))
   }
 

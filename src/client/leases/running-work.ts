@@ -4,9 +4,9 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import type { TransientSet } from '../../base/transient.ts'
 import { warn } from '../runtime/report.ts'
 import { Stopper, whenAborted } from '../runtime/stop-signal.ts'
-import type { LockLease } from './held-lease.ts'
+import type { NamedLease } from './held-lease.ts'
 
-type Locks = readonly [LockLease, ...LockLease[]]
+type Locks = readonly [NamedLease, ...NamedLease[]]
 
 /** The public methods that wait for work, as messages name them. */
 export type WaitingMethod = 'close' | 'resign'
@@ -23,6 +23,7 @@ export function callingWork(): readonly RunningWork[] {
 }
 
 export class RunningWork {
+  /** The leases that protect the work. For the work of `runInSession`, they include its session. */
   readonly locks: Locks
   readonly #registry: TransientSet<RunningWork>
   readonly #returned = new Stopper()
@@ -46,7 +47,7 @@ export class RunningWork {
   }
 
   /** The locks that the client still holds for the work. */
-  get heldLocks(): readonly LockLease[] {
+  get heldLocks(): readonly NamedLease[] {
     return this.isRunning && !this.#isGivenUp ? this.locks.filter((lock) => lock.remainingMs() > 0) : []
   }
 
@@ -70,7 +71,7 @@ export class RunningWork {
     // Few programs read the result of `close`, and `await using` discards it.
     if (held !== undefined)
       warn(
-        `lock ${held.name} is left to expire, because its work was still running when ${method}() stopped waiting. ` +
+        `${held.what} ${held.name} is left to expire, because its work was still running when ${method}() stopped waiting. ` +
           `Wait for the work first, or pass a longer timeoutMs to ${method}()`,
       )
     this.#isGivenUp = true
@@ -89,7 +90,7 @@ export class RunningWork {
 
   /** Resolves when all locks of the work are lost, which may never happen. */
   async whenLost(): Promise<void> {
-    const whenLost = (lock: LockLease): Promise<void> =>
+    const whenLost = (lock: NamedLease): Promise<void> =>
       new Promise((resolve) => lock.whenEnded(({ kind }) => kind === 'lost' && resolve()))
     await Promise.all(this.locks.map(whenLost))
   }

@@ -1,6 +1,7 @@
-// The campaign loop, which `lead`, `elect`, `partitions` and `holdfast elect` share: queue, serve a term, and queue again
-// when the term has ended. No failure is silent, and no failure causes a busy loop.
+// The campaign loop, which `lead`, `elect`, `partitions`, `runInSession` and `holdfast elect` share: queue, serve a term, and
+// queue again when the term has ended. No failure is silent, and no failure causes a busy loop.
 import { backoffMs, retry } from '../runtime/backoff.ts'
+import type { Backoff } from '../runtime/backoff.ts'
 import { elapsedMs } from '../runtime/clock.ts'
 import type { Time } from '../runtime/clock.ts'
 import { isHoldfastError, isPermanent } from '../types/errors.ts'
@@ -21,6 +22,8 @@ export type TermEnd = 'finished' | 'lost' | 'failed'
 export interface Campaign<Term> {
   /** Stops the campaign. A term in progress must react to it by itself. */
   readonly signal: CallerSignal | undefined
+  /** The delay after a lost term. A term that lasts longer than the maximum resets it. Default: no delay. */
+  readonly lossBackoff?: Backoff
   /** Waits until a term starts. */
   enter(signal: StopSignal): Promise<Term>
   /** Resolves when the term has ended. If it rejects, so does the campaign. */
@@ -40,7 +43,10 @@ const termBackoff = { firstMs: 1000, maxMs: 32_000 }
 export async function runCampaign<Term>(context: CampaignContext, campaign: Campaign<Term>): Promise<void> {
   const { environment, scope } = context
   const isStopped = (): boolean => scope.hasEnded || campaign.signal?.aborted === true
-  for (let delayMs = 0, failures = 0; !isStopped();) {
+  const { lossBackoff } = campaign
+  // Half of each delay is fixed, so that work is never restarted at once.
+  const jitter = (): number => 0.5 + environment.random() / 2
+  for (let delayMs = 0, failures = 0, losses = 0; !isStopped();) {
     let term: Term
     try {
       term = await enterAfter(delayMs, context, campaign)
@@ -51,9 +57,11 @@ export async function runCampaign<Term>(context: CampaignContext, campaign: Camp
     const from = environment.clock.now()
     const end = await campaign.serve(term)
     if (end === 'finished') return
-    if (elapsedMs({ from, to: environment.clock.now() }) > termBackoff.maxMs) failures = 0
-    // Half of the delay is fixed, so that failing work is never restarted at once.
-    delayMs = end === 'failed' ? backoffMs(termBackoff, failures++, 0.5 + environment.random() / 2) : 0
+    const termMs = elapsedMs({ from, to: environment.clock.now() })
+    if (termMs > termBackoff.maxMs) failures = 0
+    if (termMs > (lossBackoff?.maxMs ?? 0)) losses = 0
+    if (end === 'failed') delayMs = backoffMs(termBackoff, failures++, jitter())
+    else delayMs = lossBackoff === undefined ? 0 : backoffMs(lossBackoff, losses++, jitter())
   }
 }
 

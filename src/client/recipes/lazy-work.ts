@@ -15,6 +15,7 @@ export type WorkMethod =
   | 'once'
   | 'schedule'
   | 'lead'
+  | 'runInSession'
   | 'partitions'
 
 /** Throws `invalid_option`, so that the work counts as failed. */

@@ -78,8 +78,9 @@ async function serveTerm(
       const { endedBy } = error.details
       // If another caller has ended the lock before its deadline, the work may have returned without leadership.
       const wasTaken = endedBy === 'broken' || leftMs(remaining, clock.now()) > 0
-      // The signal of unfinished work has already reported the loss.
-      if (hasFinished ? wasTaken : lock.loss !== null || endedBy !== undefined) return 'lost'
+      // The signal of unfinished work has already reported the loss, which may be that of its session's member lock.
+      const wasReported = lock.loss !== null || endedBy !== undefined || context.scope.hasEnded
+      if (hasFinished ? wasTaken : wasReported) return 'lost'
     }
     const subject = hasFinished
       ? `the work of lead() has finished, but the release of the election ${name} failed`

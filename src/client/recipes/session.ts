@@ -63,6 +63,8 @@ interface SessionSettings {
   readonly onLost: OnLost
   /** Whether the session exists for a single lock. If either is lost, so is the other. */
   readonly isDedicated: boolean
+  /** Whether the session has no use until its first grant, so that a missed deadline is no loss (waiting-lease.ts). */
+  readonly startsWaiting: boolean
   readonly lockDefaults: Pick<SessionOptions, 'owner' | 'maxHoldMs' | 'lockDelayMs'>
 }
 
@@ -81,12 +83,15 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
   readonly #locks = new Set<HeldLock>()
   /** Also has the locks that have ended, whose work may still be running. */
   readonly #granted = new WeakSet<HeldLease>()
-  /** The work of `withLock`, `withLocks` and `lead`, which must end before the session is closed. */
+  /** The work of `withLock`, `withLocks`, `lead` and `runInSession`, which must end before the session is closed. */
   readonly #work = new Set<OpenResource>()
   readonly #isDedicated: boolean
   readonly #lossAction: OnLost
   readonly #lockDefaults: SessionSettings['lockDefaults']
   readonly #taken: TakenLocks
+  /** Whether the session was opened with `startsWaiting`, and has had no grant yet. */
+  #isWaiting: boolean
+  #hasLostMember = false
   /** The close that is waiting for running work. */
   #closing: SessionClose | null = null
   /** Aborts when a close has ended, whether or not the cluster confirmed it. */
@@ -102,14 +107,14 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
    */
   static open(
     context: ClientContext,
-    options: Nested<SessionOptions> & { readonly isDedicated?: boolean },
+    options: Nested<SessionOptions> & Partial<Pick<SessionSettings, 'isDedicated' | 'startsWaiting'>>,
     onOpened: (session: HeldSession) => void = () => {},
   ): Promise<HeldSession> {
     const { operations, resources, options: defaults } = context
     const { owner = defaults.owner, maxHoldMs, lockDelayMs } = withHoldingDefaults(options, defaults)
     const lockDefaults = { owner, maxHoldMs, lockDelayMs }
     const { ttlMs = defaults.ttlMs, onLost = defaults.onLost, name = owner, metadata, timeoutMs } = options
-    const { isDedicated = false } = options
+    const { isDedicated = false, startsWaiting = isDedicated } = options
     const wait = new WaitBudget(context, { ...options, waitMs: 0 })
     return context.scope.run(options.signal, async (signal) => {
       for (;;) {
@@ -123,7 +128,8 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
         if (opened === undefined) continue
         const { session: id, cluster } = opened
         if (!signal.aborted && hasUsableValidity(context, opened)) {
-          const session = new HeldSession(context, { id, cluster, ttlMs, onLost, isDedicated, lockDefaults }, opened)
+          const settings = { id, cluster, ttlMs, onLost, isDedicated, startsWaiting, lockDefaults }
+          const session = new HeldSession(context, settings, opened)
           onOpened(session)
           return session
         }
@@ -142,11 +148,12 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
 
   private constructor(context: ClientContext, settings: SessionSettings, validity: Validity) {
     super()
-    const { id, cluster, isDedicated, onLost } = settings
+    const { id, cluster, isDedicated, startsWaiting, onLost } = settings
     this.id = id
     this.#cluster = cluster
     this.ttlMs = settings.ttlMs
     this.#isDedicated = isDedicated
+    this.#isWaiting = startsWaiting
     this.#context = context
     this.#lossAction = onLost
     this.#lockDefaults = settings.lockDefaults
@@ -155,7 +162,7 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
       this.lose(reason)
     }
     this.#taken = new TakenLocks(context, { session: id, cluster, locks: this.#locks, scope: this.#scope, lose })
-    this.renewBy((events) => (isDedicated ? this.#wait(events, validity) : this.#hold(events, { validity, onLost })))
+    this.renewBy((events) => (startsWaiting ? this.#wait(events, validity) : this.#hold(events, { validity, onLost })))
   }
 
   get name(): string {
@@ -226,16 +233,40 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
     this.#scope.throwIfEnded()
     await lead(this.#workContext(), { name, options, work }, (lock, waiting) => this.take(lock, waiting))
     // The campaign stops in the same way whether the session was closed or lost.
-    if (this.loss !== null || this.revocation !== null) this.#scope.throwIfEnded()
+    if (this.loss !== null || this.revocation !== null || this.#hasLostMember) this.#scope.throwIfEnded()
   }
 
   /** Work in the session ends with it, and closing the session waits for that work. */
   #workContext(): WorkContext & Pick<ClientContext, 'closing'> {
-    const resources = {
-      add: (running: OpenResource) => this.#work.add(running),
-      remove: (ended: OpenResource) => this.#work.delete(ended),
+    return { ...this.#context, scope: this.#scope, resources: this.workResources }
+  }
+
+  /** Registers the work that a close of the session must wait for. */
+  get workResources(): WorkContext['resources'] {
+    return { add: (running) => this.#work.add(running), remove: (ended) => this.#work.delete(ended) }
+  }
+
+  /** Tells all holders to stop and cancels the session's calls, unless that has happened. Everything remains held. */
+  stop(reason: HoldfastError): void {
+    if (!this.#scope.hasEnded) this.#interrupt(() => reason)
+  }
+
+  /** Like `stop`, for the loss of the member lock. Calls and campaigns end as if the session had been lost. */
+  stopWithoutMember(member: string, loss: HoldfastError): void {
+    if (this.#scope.hasEnded) return
+    this.#hasLostMember = true
+    this.#scope.end(() => sessionEnded(this.id, loss))
+    this.interrupt(loss)
+    for (const lock of this.#locks) {
+      const message = `lock ${lock.name} must be released: its session has lost the member lock ${member}`
+      const details = { lock: lock.name, token: lock.token, session: this.id }
+      lock.interrupt(new HoldfastError('lock_lost', message, { details, cause: loss }))
     }
-    return { ...this.#context, scope: this.#scope, resources }
+  }
+
+  /** Lists the tokens that the session holds, according to the cluster. */
+  readTokens(options: EndOptions): Promise<readonly number[]> {
+    return this.#context.operations.sessionTokens(this.id, { ...options, cluster: this.#cluster })
   }
 
   /** Like `acquire`, but returns the internal lock class. */
@@ -274,7 +305,7 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
         sessionOwner: this.#lockDefaults.owner,
       }
       const granted = await sendAcquire(context, options, request)
-      const validity = this.#isDedicated
+      const validity = this.#isWaiting
         ? await validAfterWait(context, { session, cluster, ttlMs, granted, known: this.valid, signal, timeoutMs })
         : granted
       // Call `remainingMs` first, because it processes the renewals that have arrived.
@@ -338,8 +369,32 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
    */
   async closeLost(signal: CallerSignal | undefined): Promise<void> {
     if (this.loss === null) return
-    // If the request fails, the session expires.
-    await this.#context.scope.run(signal, (signal) => this.#sendClose({ signal, timeoutMs: Infinity })).catch(() => {})
+    try {
+      await this.#context.scope.run(signal, (signal) => this.#sendClose({ signal, timeoutMs: Infinity }))
+      this.#isLostReleased = true
+    } catch {
+      // The session expires instead.
+    }
+  }
+
+  /** Resolves when all work in the session except `outer` has returned, however long that takes, and has ended its locks. */
+  async whenInnerWorkEnded(outer: RunningWork): Promise<void> {
+    const inner = this.#runningWork().filter((work) => work !== outer)
+    await Promise.all(inner.map((each) => each.whenReturned()))
+    const locks = [...this.#work].filter(({ what }) => what === 'lock')
+    await Promise.allSettled(locks.map((work) => work.end(this.#closedError(), {})))
+  }
+
+  /** Closes a session whose work has ended, whether or not it is lost. It never rejects, because the session expires. */
+  async closeAfterAllWork(options: EndOptions): Promise<void> {
+    await this.#finishClose(options).catch(() => {})
+  }
+
+  /** Like `closeAfterAllWork`, but waits through any outage, until `signal` aborts. */
+  async closeThroughOutage(signal: CallerSignal): Promise<void> {
+    if (this.loss === null) return this.closeAfterAllWork({ signal, timeoutMs: Infinity })
+    await this.closeLost(signal)
+    this.#closeEnded.stop()
   }
 
   closeInBackground(): void {
@@ -443,8 +498,8 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
     return [...this.#context.runningWork].filter((work) => this.#isOwn(work))
   }
 
-  #isOwn({ locks }: RunningWork): boolean {
-    return this.#granted.has(locks[0])
+  #isOwn({ locks: [first] }: RunningWork): boolean {
+    return first === this || this.#granted.has(first)
   }
 
   #closeNow(why: () => HoldfastError, options: EndOptions): Promise<void> {
@@ -519,9 +574,10 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
     return {
       session: this.id,
       hold: (_, granted) => {
-        // From the grant on, losing a dedicated session triggers the lock's `onLost`.
-        if (this.#isDedicated)
+        // From the first grant on, losing the session triggers the lock's `onLost`.
+        if (this.#isWaiting)
           this.renewBy((events, before) => this.#hold(events, { validity: { ...granted, before }, onLost }))
+        this.#isWaiting = false
         return {
           remainingMs: () => this.remainingMs(),
           valid: () => this.valid,

@@ -92,7 +92,8 @@ async function* whileWanted<Item>(
   }
 }
 
-function checkWatched(watched: unknown): void {
+/** Throws `invalid_option`. */
+export function checkWatched(watched: unknown): void {
   if (typeof watched !== 'object' || watched === null) checkLockName(watched)
   else checkPrefix('prefix' in watched ? watched.prefix : undefined)
 }

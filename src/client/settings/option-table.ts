@@ -36,6 +36,7 @@ import type {
   SessionOptions,
   TryAcquireOptions,
 } from '../types/locks.ts'
+import type { RunInSessionOptions, ViewOptions } from '../types/groups.ts'
 import type { OnceOptions, ScheduleOptions } from '../types/jobs.ts'
 import type { PauseOptions, ResumeOptions } from '../types/pauses.ts'
 import type { PartitionOptions } from '../types/partitions.ts'
@@ -181,6 +182,19 @@ const checkedCalls = {
   } satisfies Checks<ElectOptions>,
   lead: { ...campaign, ...lease } satisfies Checks<LeadOptions>,
   session: { ...grant, ...lease, name: (text) => checkLabel('name', text) } satisfies Checks<SessionOptions>,
+  runInSession: {
+    ...lease,
+    ...holding,
+    owner,
+    signal,
+    name: (text) => checkLabel('name', text),
+    member: checkLockName,
+    metadata: (given, { options }) => {
+      if (Reflect.get(options, 'member') === undefined) throw invalid('metadata', 'is valid only with `member`')
+      checkMetadata(given)
+    },
+    onError: callback,
+  } satisfies Checks<RunInSessionOptions>,
   adopt: { ...call, ...lease } satisfies Checks<AdoptOptions>,
   break: { ...call, token: checkToken, reason: (text) => checkLabel('reason', text) } satisfies Checks<BreakOptions>,
   revoke: { ...call, token: checkToken, reason: (text) => checkLabel('reason', text) } satisfies Checks<RevokeOptions>,
@@ -212,6 +226,7 @@ const checkedCalls = {
     after: rule('the id of an event', (id) => id === null || typeof id === 'string'),
     state: trueOrFalse,
   } satisfies Checks<WatchOptions>,
+  view: { signal, onChange: callback } satisfies Checks<ViewOptions>,
   close: { timeoutMs: checkTimeout },
   'session.acquire': acquireInSession,
   'session.withLock': acquireInSession,

@@ -80,6 +80,8 @@ export interface Trouble {
    * - `partitions_differ`: another worker of a partition group has a different list, as during a deployment.
    * - `work_outlives_lock`: a lock was lost a second ago, and the work under it is still running.
    * - `paused`: a call has waited almost a minute for a lock that an operator has paused. Each pause is reported once.
+   * - `waits_to_join`: `runInSession` has waited a second for its member lock, usually because another process has it.
+   * - `session_lost`: `runInSession` has lost its session or member lock, and starts again once its work has returned.
    */
   readonly kind:
     | 'unreachable'
@@ -89,11 +91,13 @@ export interface Trouble {
     | 'partitions_differ'
     | 'work_outlives_lock'
     | 'paused'
+    | 'waits_to_join'
+    | 'session_lost'
   /** A one-sentence description, suitable for a log. */
   readonly message: string
   /** The name of the lock that is being renewed late, is waited for, or was lost. */
   readonly lock?: string
-  /** The ID of the session that is being renewed late. */
+  /** The ID of the session that is being renewed late, or was lost. */
   readonly session?: string
 }
 

@@ -45,6 +45,7 @@ const calls: Readonly<Record<WorkMethod, Call>> = {
   withLocks: (cluster, name, work) => cluster.client().withLocks([name, 'other'], work),
   'session.withLock': async (cluster, name, work) => (await cluster.client().session()).withLock(name, work),
   lead: (cluster, name, work) => cluster.client().lead(name, work, { onError: rethrow }),
+  runInSession: (cluster, member, work) => cluster.client().runInSession(work, { member, onError: rethrow }),
   async tryWithLock(cluster, name, work) {
     const outcome = await cluster.client().tryWithLock(name, work)
     return outcome.ran && outcome.result

@@ -60,6 +60,8 @@ const samples: Record<OptionName, unknown> = {
   onElected: note('onElected'),
   onQueued: note('onQueued'),
   onError: note('onError'),
+  onChange: note('onChange'),
+  member: 'another member',
   token: 5,
   reason: 'a reason',
   after: 'c.1.0',
@@ -127,6 +129,10 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
     return client.lead('x', () => terms++ > 0 || failing(), options)
   },
   session: async (client, options) => (await client.session(options)).acquire('x'),
+  runInSession: (client, options) => {
+    let terms = 0
+    return client.runInSession(() => terms++ > 0 || failing(), { member: 'x', ...options })
+  },
   adopt: (client, options) => client.adopt('x', 1, options),
   break: (client, options) => client.break('x', options),
   revoke: (client, options) => client.revoke('x', options),
@@ -142,6 +148,7 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
   retireSchedule: (client, options) => client.retireSchedule('x', options),
   observe: (client, options) => client.observe('x', options).next(),
   watch: (client, options) => client.watch('x', options).next(),
+  view: (client, options) => client.view({ prefix: 'x/' }, options),
   close: async (client, options, environment) => {
     await client.acquire('x')
     await client.close(options)
@@ -160,6 +167,7 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
   'lock.release': async (client, options) =>
     (await client.acquire('x', { once: 'a run' })).release({ outcome: 'done', ...options }),
   'lock.downgrade': async (client, options) => (await client.acquire('x')).downgrade(options),
+  'lock.setMetadata': async (client, options) => (await client.acquire('x')).setMetadata({}, options),
   'lock.proclaim': async (client, options) => (await client.acquire('x')).proclaim({}, options),
   'group.release': async (client, options) => (await client.acquireAll(['x', 'y'])).release(options),
   'election.proclaim': async (client, options) => (await elected(client)).proclaim(1, options),

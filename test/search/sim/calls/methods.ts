@@ -4,7 +4,7 @@ import type { LockClient } from '../../../../src/client/lock-client.ts'
 import type { LockSession } from '../../../../src/client/types/locks.ts'
 import type { Holder } from './holder.ts'
 
-type Reading = 'runs' | 'inspect' | 'listLocks' | 'listPauses' | 'leader' | 'observe' | 'watch' | 'isReachable'
+type Reading = 'runs' | 'inspect' | 'listLocks' | 'listPauses' | 'leader' | 'observe' | 'watch' | 'view' | 'isReachable'
 type Operating = 'revoke' | 'break' | 'pause' | 'resume' | 'retireSchedule' | 'retireGroup'
 type Closing = 'close' | 'closed' | symbol
 export type ClientMethod = Exclude<keyof LockClient, Reading | Operating | Closing>
@@ -68,6 +68,11 @@ export const clientCallers: Readonly<Record<ClientMethod, Caller<LockClient>>> =
     await holder.all(methods.map((method) => sessionCallers[method](session, holder.through(`session.${method}`))))
     await holder.keepUntilEmpty(session)
   },
+  runInSession: (client, holder) =>
+    client.runInSession(
+      { member: holder.lock(), owner: holder.options().owner, signal: holder.stopSignal(), onError: holder.onError },
+      ({ member, signal }) => holder.hold([member], { signal }),
+    ),
   async elect(client, holder) {
     const election = client.elect(holder.lock(), { owner: holder.options().owner, onError: holder.onError })
     try {
