@@ -4,18 +4,22 @@ import { subscribe } from 'node:diagnostics_channel'
 import { createInterface } from 'node:readline'
 import { isHoldfastError, LockClient } from '../../../src/client/index.ts'
 import type {
+  ClientLock,
   GrantMessage,
-  Lock,
+  HolderView,
   LockSession,
   LockSummary,
   LossMessage,
   QueuePosition,
   ReleaseMessage,
   Trouble,
+  ViewChange,
+  ViewedHolder,
   WatchEvent,
 } from '../../../src/client/index.ts'
-import { features, recipes } from './protocol.ts'
-import type { Command, EventReport, Line, ListedLock, ListenerReport, Report, Start } from './protocol.ts'
+import type { HeldLock } from '../../../src/client/leases/lock.ts'
+import { clusterFeatures, features, recipes } from './protocol.ts'
+import type { ChangeReport, Command, EventReport, Line, ListedLock, ListenerReport, Report, Start } from './protocol.ts'
 
 const workFailure = new Error('the work failed')
 const busyLock = new Error('the lock is busy')
@@ -28,6 +32,11 @@ function codeOf(error: unknown): string {
 
 function endedByOf(error: unknown): string | null {
   return isHoldfastError(error) && error.code === 'lock_lost' ? (error.details.endedBy ?? null) : null
+}
+
+/** A revoked lease has time left, but its work must no longer rely on it. */
+function isReliable(lease: ClientLock | LockSession): boolean {
+  return lease.remainingMs() > 0 && endedByOf(lease.signal.reason) !== 'revoked'
 }
 
 const clients = new Map<string, LockClient>()
@@ -62,6 +71,15 @@ function reportOf(event: WatchEvent): EventReport {
   }
 }
 
+function viewed({ lock, token, metadata, revoked }: ViewedHolder) {
+  return { lock, token, metadata, revoked }
+}
+
+function changeReportOf(change: ViewChange): ChangeReport {
+  if ('holder' in change) return { report: 'change', type: change.type, ...viewed(change.holder) }
+  return { report: 'change', type: change.type }
+}
+
 /** Subscribes to the channels, and returns the handler for `onTrouble`. The channels cover every client of the process. */
 function listen(hear: (event: Omit<ListenerReport, 'report'>) => void): (trouble: Trouble) => void {
   subscribe('holdfast:grant', (message) => {
@@ -81,8 +99,14 @@ function listen(hear: (event: Omit<ListenerReport, 'report'>) => void): (trouble
   }
 }
 
-interface RunningWork {
-  readonly locks: readonly Lock[]
+interface Held {
+  readonly locks: readonly ClientLock[]
+  readonly signal: AbortSignal
+  /** Only for `runInSession`. */
+  readonly session?: LockSession
+}
+
+interface RunningWork extends Held {
   resolve(): void
   reject(error: Error): void
   closeInside(): void
@@ -94,6 +118,7 @@ class Cell {
   readonly #client: LockClient
   #session: LockSession | null = null
   #work: RunningWork | null = null
+  #view: HolderView | null = null
   readonly #stopper = new AbortController()
 
   constructor(name: string, start: Start) {
@@ -120,6 +145,11 @@ class Cell {
         return this.#stopper.abort()
       case 'close':
         return this.#close(line.timeoutMs)
+      case 'setMetadata':
+        return this.#update((lock) => lock.setMetadata(line.metadata))
+      case 'proclaim':
+        // The work of `lead` has no election object, so this calls what `ClientElection.proclaim` calls.
+        return this.#update((lock) => (lock as HeldLock).proclaimValue(line.value, {}))
       case 'closeInside':
         return this.#work?.closeInside()
       case 'closeSession':
@@ -130,8 +160,18 @@ class Cell {
   async #check(): Promise<void> {
     if (this.#recipe === 'listen')
       return this.#report({ report: 'checked', reachable: await this.#client.isReachable() })
-    const held = this.#work?.locks.every((lock) => lock.remainingMs() > 0) ?? false
-    this.#report({ report: 'checked', held })
+    if (this.#view !== null)
+      return this.#report({ report: 'viewed', synced: this.#view.isSynced, holders: this.#view.holders().map(viewed) })
+    const { locks = [], session } = this.#work ?? {}
+    const leases = locks.length > 0 || session === undefined ? locks : [session]
+    this.#report({ report: 'checked', held: leases.length > 0 && leases.every(isReliable) })
+  }
+
+  #update(send: (lock: ClientLock) => Promise<void>): void {
+    Promise.all(this.#work?.locks.map(send) ?? []).then(
+      () => this.#report({ report: 'updated', code: null }),
+      (error: unknown) => this.#report({ report: 'updated', code: codeOf(error) }),
+    )
   }
 
   #close(timeoutMs?: number): void {
@@ -141,6 +181,8 @@ class Cell {
   async #run(start: Start): Promise<unknown> {
     const { recipe, lock: name, ttlMs, maxHoldMs, mode, limit, value, metadata } = start
     const client = this.#client
+    const onError = (error: unknown): void => this.#report({ report: 'error', code: codeOf(error) })
+    if (recipe === 'runInSession') return this.#runInSession(start, onError)
     if (start.session !== undefined) this.#session = await sessionFor(client, start.session, ttlMs)
     const holder: Pick<LockSession, 'acquire' | 'withLock' | 'lead'> = this.#session ?? client
     const onQueued = (queued: QueuePosition): void => this.#report({ report: 'queued', ...queued })
@@ -150,8 +192,7 @@ class Cell {
       ...(this.#session === null && { ttlMs }),
       ...(start.reportQueue === true && { onQueued }),
     }
-    const work = ({ lock }: { lock: Lock }): Promise<void> => this.#hold({ locks: [lock], signal: lock.signal })
-    const onError = (error: unknown): void => this.#report({ report: 'error', code: codeOf(error) })
+    const work = ({ lock }: { lock: ClientLock }): Promise<void> => this.#hold({ locks: [lock], signal: lock.signal })
     switch (recipe) {
       case 'acquire': {
         const lock = await holder.acquire(name, options)
@@ -179,6 +220,8 @@ class Cell {
       case 'observe':
       case 'watch':
         return this.#read(recipe, start)
+      case 'view':
+        return this.#follow(start)
       case 'listen':
         this.#report({ report: 'listening' })
         return new Promise(() => {})
@@ -186,6 +229,29 @@ class Cell {
       case 'partitions':
         throw new Error(`this adapter lacks the recipe ${recipe}`)
     }
+  }
+
+  #runInSession(
+    { lock, member, metadata, ttlMs, maxHoldMs, session: name }: Start,
+    onError: (error: unknown) => void,
+  ): Promise<void> {
+    const options = { ttlMs, maxHoldMs, metadata, onError, signal: this.#stopper.signal }
+    const work = (session: LockSession, locks: readonly ClientLock[]): Promise<void> => {
+      this.#session = session
+      if (name !== undefined) sessions.set(name, Promise.resolve(session))
+      return this.#hold({ locks, signal: session.signal, session })
+    }
+    if (member !== true) return this.#client.runInSession(options, (session) => work(session, []))
+    return this.#client.runInSession({ ...options, member: lock }, (session) => work(session, [session.member]))
+  }
+
+  async #follow({ lock: name, prefix }: Start): Promise<void> {
+    this.#view = await this.#client.view(prefix === true ? { prefix: name } : name, {
+      signal: this.#stopper.signal,
+      onChange: (change) => this.#report(changeReportOf(change)),
+    })
+    this.#report({ report: 'viewing' })
+    await this.#view.closed
   }
 
   async #read(recipe: 'inspect' | 'list' | 'observe' | 'watch', { lock: name, prefix, after }: Start): Promise<void> {
@@ -213,17 +279,19 @@ class Cell {
     }
   }
 
-  #hold({ locks, signal }: { locks: readonly Lock[]; signal: AbortSignal }): Promise<void> {
-    const [{ token, sequence }] = locks as readonly [Lock]
-    this.#report({ report: 'started', token, sequence, tokens: locks.map((lock) => lock.token) })
+  #hold(held: Held): Promise<void> {
+    const { locks, signal, session } = held
+    const { token = 0, sequence = 0 } = locks[0] ?? {}
+    const tokens = locks.map((lock) => lock.token)
+    this.#report({ report: 'started', token, sequence, tokens, ...(session && { session: session.id }) })
     const onAbort = (): void => {
       const { reason } = signal
       this.#report({ report: 'stopped', code: codeOf(reason), endedBy: endedByOf(reason) })
     }
     signal.addEventListener('abort', onAbort)
     const closeInside = AsyncResource.bind(() => this.#close())
-    return new Promise<void>((resolve, reject) => (this.#work = { locks, resolve, reject, closeInside })).finally(() =>
-      signal.removeEventListener('abort', onAbort),
+    return new Promise<void>((resolve, reject) => (this.#work = { ...held, resolve, reject, closeInside })).finally(
+      () => signal.removeEventListener('abort', onAbort),
     )
   }
 
@@ -238,8 +306,9 @@ function shiftClock(byMs: number): void {
 }
 
 const cells = new Map<string, Cell>()
+// The client reads no notices, because its multiplexed connection carries the hints.
 console.log(
-  JSON.stringify({ recipes, features: [...features, 'tryLock', 'withLocks', 'observe', 'watch', 'listener', 'hints'] }),
+  JSON.stringify({ recipes, features: [...features, ...clusterFeatures.filter((name) => name !== 'notices')] }),
 )
 for await (const text of createInterface({ input: process.stdin })) {
   const line: Line<Command> = JSON.parse(text)

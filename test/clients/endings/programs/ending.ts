@@ -51,6 +51,7 @@ async function work({ signal }: { signal: AbortSignal }): Promise<void> {
 
 function start(): void {
   if (holder === 'leader') void client.lead(name, work)
+  else if (holder === 'member') void client.runInSession({ member: name }, work)
   else if (holder === 'schedule') client.schedule(name, '@every 1h', work, { catchUpMs: 3_600_000 })
   else if (holder === 'partitions') client.partitions(name, 1, work)
   else if (session !== null) session.withLock(name, work).catch(console.error)
