@@ -80,8 +80,8 @@ export class Operator {
   }
 
   /** Returns how a grant has ended, or undefined if it is held. */
-  async endOf(lock: string, token: number): Promise<unknown> {
-    return (await this.#post(lock, 'check', { token })).body['endedBy']
+  async endOf(lock: string, token: number): Promise<string | undefined> {
+    return JSON.parse((await this.#post(lock, 'check', { token })).text).endedBy
   }
 
   async tokensOf(lock: string): Promise<readonly number[]> {
