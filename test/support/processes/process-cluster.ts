@@ -17,7 +17,7 @@ const loopback = '127.0.0.1'
 /** The timeout of `until`, excluding time that this process waited for a CPU. */
 const timeoutMs = 60_000
 
-type Flags = Readonly<Record<string, string>>
+export type Flags = Readonly<Record<string, string>>
 
 /**
  * Election timeouts that outlast a stall of the whole machine, for tests that need a leader at a given moment, as

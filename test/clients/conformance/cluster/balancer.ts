@@ -42,9 +42,13 @@ export class Balancer implements Disposable {
     return `https://127.0.0.1:${(this.#server.address() as AddressInfo).port}${prefix}`
   }
 
+  closeConnections(): void {
+    for (const socket of this.#sockets) socket.destroy()
+  }
+
   [Symbol.dispose](): void {
     this.#server.close()
-    for (const socket of this.#sockets) socket.destroy()
+    this.closeConnections()
   }
 
   #relay(incoming: IncomingMessage, response: ServerResponse): void {

@@ -8,7 +8,7 @@ import type { CertificateWithKey } from '../../../../src/tls/generate-certificat
 import { call, callCluster } from '../../../support/processes/http-client.ts'
 import type { HttpCall, HttpResponse } from '../../../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../../../support/processes/process-cluster.ts'
-import type { ClusterNode } from '../../../support/processes/process-cluster.ts'
+import type { ClusterNode, Flags } from '../../../support/processes/process-cluster.ts'
 import { authority, certificate } from '../../../support/tls/test-certificates.ts'
 
 /** How a client reaches the nodes. A gateway is one HTTPS endpoint with a path prefix. */
@@ -31,6 +31,7 @@ export class Deployment {
   readonly #operator: KeyEntry
   readonly #clientKeys = new Map<string, KeyEntry>()
   readonly #faults = new Map<ClusterNode, NodeFault>()
+  readonly #flags = new Map<ClusterNode, Flags>()
 
   private constructor(route: Route, cluster: ProcessCluster, identity: CertificateWithKey) {
     this.route = route
@@ -47,12 +48,18 @@ export class Deployment {
   }
 
   static async start(t: Test, route: Route): Promise<Deployment> {
+    const deployment = await Deployment.prepare(t, route)
+    await deployment.recover()
+    return deployment
+  }
+
+  /** Returns a deployment whose nodes are down until `recover` starts them. */
+  static async prepare(t: Test, route: Route): Promise<Deployment> {
     const ca = await authority()
     const identity = await certificate(ca, ['n1', 'n2', 'n3', '127.0.0.1'])
     const deployment = new Deployment(route, await ProcessCluster.prepare(t, 3), identity)
     writeFileSync(deployment.caFile, ca.certificate)
-    for (const node of deployment.nodes) deployment.#startNode(node)
-    await deployment.recover()
+    for (const node of deployment.nodes) deployment.#faults.set(node, 'killed')
     return deployment
   }
 
@@ -90,6 +97,11 @@ export class Deployment {
       const { body } = await this.call('/v1/cluster', { method: 'GET' })
       return this.nodes.find((node) => node.id === body['leader'] && this.isRunning(node))
     })
+  }
+
+  /** Adds flags to every later start of the node. */
+  configure(node: ClusterNode, flags: Flags): void {
+    this.#flags.set(node, { ...this.#flags.get(node), ...flags })
   }
 
   async fail(node: ClusterNode, fault: NodeFault): Promise<void> {
@@ -137,7 +149,7 @@ export class Deployment {
 
   #writeAccessFile(): void {
     const identities: Record<string, IdentityEntry> = {
-      operator: { operate: ['*'], keys: [this.#operator] },
+      operator: { operate: ['*'], administer: true, keys: [this.#operator] },
       client: { hold: ['cells/'], keys: [...this.#clientKeys.values()] },
     }
     replaceFile(this.#accessFile, JSON.stringify({ identities }))
@@ -156,7 +168,13 @@ export class Deployment {
     const peerTls = { 'peer-cert': file, 'peer-key': file, 'peer-ca': this.caFile }
     // Only the cell's own requests then use plain HTTP.
     const clientTls = this.route === 'TLS' ? { 'http-cert': file, 'http-key': file, 'http-tls': 'accept' } : {}
-    node.start({ 'access-file': this.#accessFile, 'http-url': this.endpointOf(node), ...peerTls, ...clientTls })
+    node.start({
+      'access-file': this.#accessFile,
+      'http-url': this.endpointOf(node),
+      ...peerTls,
+      ...clientTls,
+      ...this.#flags.get(node),
+    })
   }
 }
 
