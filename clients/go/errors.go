@@ -20,7 +20,7 @@ var (
 	ErrSessionLost = errors.New("holdfast: the session is lost")
 	// ErrReleased is the cause of a lock's context after [Lock.Release].
 	ErrReleased = errors.New("holdfast: the lock is released")
-	// ErrClosed means that [Client.Close] or [Session.Close] was called.
+	// ErrClosed means that [Client.Close], [Session.Close] or [HolderView.Close] was called.
 	ErrClosed = errors.New("holdfast: the client is closed")
 	// ErrUnavailable means that no node completed a call within
 	// [Config.Timeout] or before the deadline of an acquire, or that a gateway

@@ -13,9 +13,9 @@ import (
 
 // layers lists the files of each layer. A file may use its own layer and the later ones.
 var layers = []struct{ name, files string }{
-	{"recipes", `work multi session_recipes election observe watch watch_event inspect worker schedule schedule_registry drain
-		partitions heartbeat`},
-	{"leases", "acquire grant lock watchdog session taken result running_work stub listener lock_events"},
+	{"recipes", `work multi session_recipes membership election supervisor observe watch watch_event view view_change
+		inspect worker schedule schedule_registry drain partitions heartbeat`},
+	{"leases", "acquire grant lock metadata watchdog session taken result running_work stub listener lock_events"},
 	{"calls", "transport request call attempt hedge router throttle stall stream stream_reader subscription monitor hints reachability"},
 	{"connections", "pool dialer connector conn diagnosis lag"},
 	{"settings", "config timeouts headers keyfunc tls pem files errors client_event phase clock clock_linux clock_other"},

@@ -26,6 +26,11 @@ func WithoutState() WatchOption {
 	return func(w *watch) { w.omitsState = true }
 }
 
+// onInterruption calls f whenever a stream has ended, or a node has announced its end.
+func onInterruption(f func()) WatchOption {
+	return func(w *watch) { w.onInterruption = f }
+}
+
 // Watch yields the events of a lock in the order in which they happened. It starts with
 // [WatchReset], the current state and [WatchSynced].
 //
@@ -58,7 +63,7 @@ func failWatch(err error) iter.Seq2[WatchEvent, error] {
 
 // watch watches a lock or a prefix, as the query parameter says.
 func (c *Client) watch(ctx context.Context, parameter, value string, opts []WatchOption) iter.Seq2[WatchEvent, error] {
-	initial := watch{transport: c.transport, subject: value, selection: parameter + "=" + queryEscape(value)}
+	initial := watch{transport: c.transport, subject: value, selection: parameter + "=" + queryEscape(value), onInterruption: func() {}}
 	for _, opt := range opts {
 		if opt == nil {
 			return failWatch(errors.New("holdfast: an option is nil"))
@@ -84,6 +89,8 @@ type watch struct {
 	selection  string // the query parameter that names the lock or the prefix
 	omitsState bool
 	cursor     string // "" starts with a reset
+
+	onInterruption func()
 }
 
 // run returns nil once yield has returned false.
@@ -93,6 +100,9 @@ func (w *watch) run(ctx context.Context, yield func(WatchEvent) bool) error {
 		if w.router.claimRefresh() {
 			// A client that only watches makes no other call from which it could learn new members.
 			go w.monitor.reachability.checkHealth(ctx, background, healthCheckTimeout)
+		}
+		if raw.name == "dropped" {
+			w.onInterruption()
 		}
 		event, err := w.receive(raw)
 		if event != nil && ctx.Err() == nil {
@@ -105,6 +115,7 @@ func (w *watch) run(ctx context.Context, yield func(WatchEvent) bool) error {
 	}
 	for ctx.Err() == nil {
 		err := w.read(ctx, w.query(), onEvent)
+		w.onInterruption()
 		switch denial := w.finalDenial(); {
 		case !wantsMore:
 			return nil

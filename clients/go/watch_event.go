@@ -54,13 +54,22 @@ type WatchEvent struct {
 	EndedBy string
 	// Reason is the operator's reason for revoking or breaking the lock.
 	Reason string
+
+	isRevoked bool // of the holder
 }
 
 // decodeWatchEvent returns nil for an event that consumers do not get, such as a heartbeat or
 // a type of a later release.
 func decodeWatchEvent(raw streamEvent) (*WatchEvent, error) {
-	event := new(WatchEvent)
-	isComplete := json.Unmarshal(raw.data, event) == nil && string(event.Type) == raw.name
+	var decoded struct {
+		WatchEvent
+		Holder *LockHolder
+	}
+	isComplete := json.Unmarshal(raw.data, &decoded) == nil && string(decoded.Type) == raw.name
+	event := &decoded.WatchEvent
+	if holder := decoded.Holder; holder != nil {
+		event.Holder, event.isRevoked = &holder.Holder, holder.Revoked
+	}
 	switch WatchEventType(raw.name) {
 	case WatchReset, WatchSynced:
 	case WatchHeld, WatchGranted, WatchChanged, WatchRevoked, WatchResting:
