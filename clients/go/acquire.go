@@ -124,6 +124,12 @@ func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 	}()
 	ctx, cancel := scope.limit(ctx)
 	defer cancel(nil)
+	if c.stub != nil {
+		if err := context.Cause(ctx); err != nil {
+			return nil, err
+		}
+		return c.stub.grant(a), nil
+	}
 	a.began = c.now()
 	if a.maxWait != nil {
 		a.waitUntil = a.began.Add(*a.maxWait)

@@ -25,10 +25,11 @@ type Client struct {
 	groups    sync.Map     // has the group of each *partitioner
 	schedules scheduleRegistry
 	work      runningWork
-	listener  *listener // may be nil
+	listener  *listener    // may be nil
+	stub      *stubCluster // nil unless the client belongs to a Stub
 
 	// Close ends these phases in order.
-	serving phase // Its end stops leaders, partitions and the requests of schedules.
+	serving phase // Its end stops leaders, members, partitions and the requests of schedules.
 	open    phase // Its end stops all other waits and work.
 	running phase // Its end stops renewals, releases and withdrawals.
 	// These end when the limit of CloseWithin has passed. A panic limits only the first.

@@ -15,7 +15,8 @@ const slowClose = 15 * time.Second
 
 // Close shuts the client down, and never hands over a lock under running work:
 //
-//  1. Leaders and partitions are told to stop, and schedules start no new run.
+//  1. Leaders, partitions and the work of [Client.RunInSession] are told to stop, and
+//     schedules start no new run.
 //  2. Scheduled runs in progress finish, within any [Drain] time. The rest of the
 //     client keeps working meanwhile, because they may need it.
 //  3. All waits and the contexts of all other locks end with the cause [ErrClosed].
@@ -182,7 +183,7 @@ func (c *Client) reportUnreleased() error {
 	}
 	for key := range c.sessions.Range {
 		for lock := range key.(*Session).allLocks() {
-			if lock.grant.isByHand {
+			if lock.grant.isByHand && !lock.grant.isMember {
 				byHand = append(byHand, lock)
 			}
 		}
@@ -202,7 +203,7 @@ func listLocks(locks []*Lock) string {
 	const namesMax = 5
 	var names []string
 	for _, lock := range locks {
-		names = append(names, "lock "+printable(lock.Name()))
+		names = append(names, lock.grant.kind()+" "+printable(lock.Name()))
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)

@@ -95,7 +95,7 @@ func (c Config) withDefaults() Config {
 	}
 	host, _ := os.Hostname() // The process ID alone is still a label.
 	c.Owner = cmp.Or(c.Owner, fmt.Sprintf("%s:%d", host, os.Getpid()))
-	c.Timeout = cmp.Or(c.Timeout, 15*time.Second)
+	c.Timeout = cmp.Or(c.Timeout, defaultTimeout)
 	c.Logger = cmp.Or(c.Logger, slog.Default())
 	return c
 }

@@ -8,8 +8,9 @@
 // to another holder, and [context.Cause] then matches [ErrLost].
 //
 // A process that holds many locks, or whose locks must end together, takes them
-// in a [Session]. [Client.Inspect] and [Client.List] show who holds and who waits,
-// and [Client.Watch] and [Client.WatchPrefix] report each change.
+// in a [Session]. [Client.RunInSession] opens a new one after each loss, and can join a
+// group, whose members [Client.ViewPrefix] follows. [Client.Inspect] and [Client.List]
+// show who holds and who waits, and [Client.Watch] and [Client.WatchPrefix] report each change.
 //
 // A process can be paused between checking its context and writing, so only
 // the protected resource can reject the write of a former holder. Send

@@ -23,8 +23,8 @@ type Lock struct {
 	// A check takes no mutex, and any goroutine can complete it. In a starved process,
 	// a goroutine that is preempted would hold a mutex for seconds.
 
-	client   *Client // nil for a stub
-	stub     *Stub
+	client   *Client
+	stub     *stubCluster          // nil for a real lock
 	events   *lockEvents           // may be nil
 	grant    *grant                // only the goroutine uses its lease
 	lease    atomic.Pointer[lease] // a copy of the grant's, for the checks
@@ -42,13 +42,15 @@ type Lock struct {
 	settled      chan struct{}   // closed when releaseErr is set
 	releaseErr   error
 	addedAt      time.Time    // to its session
-	revision     atomic.Int64 // of the last Proclaim
+	revision     atomic.Int64 // of the latest update of the metadata
 	isOverdue    atomic.Bool  // for a session's lease: whether a panic has waited in vain for its Close
+	lossLog      *lossLog     // nil if the loss is reported in another way
 
-	mu      sync.Mutex
-	isDone  bool       // see MarkDone
-	stop    stopSignal // what the work had been told when it ended
-	outcome outcome    // what the release reports
+	mu       sync.Mutex
+	metadata metadata   // of the latest update
+	isDone   bool       // see MarkDone
+	stop     stopSignal // what the work had been told when it ended
+	outcome  outcome    // what the release reports
 
 	releasedBy releaser // of a run, if its Release has ended the context
 }
@@ -71,6 +73,7 @@ type lockState struct {
 func (c *Client) hold(parent context.Context, g *grant, onLoss func(error)) *Lock {
 	l := c.newLock(parent, g, onLoss)
 	if g.session != nil {
+		l.lossLog = &lossLog{lock: l}
 		g.session.add(l)
 	} else {
 		l.startRenewing()
@@ -79,7 +82,7 @@ func (c *Client) hold(parent context.Context, g *grant, onLoss func(error)) *Loc
 }
 
 func (c *Client) newLock(parent context.Context, g *grant, onLoss func(error)) *Lock {
-	l := &Lock{client: c, grant: g, onLoss: onLoss, finished: make(chan struct{}), settled: make(chan struct{})}
+	l := &Lock{client: c, stub: c.stub, grant: g, metadata: g.metadata, onLoss: onLoss, finished: make(chan struct{}), settled: make(chan struct{})}
 	if g.session != nil {
 		l.ctx, l.stopWork = context.WithCancelCause(parent) // The session checks its locks when it ends.
 	} else {
@@ -105,6 +108,7 @@ func firstOnly(onLoss func(error)) func(error) {
 func (l *Lock) startRenewing() {
 	c := l.client
 	c.held.Add(1)
+	l.lossLog = &lossLog{lock: l}
 	l.startWatching()
 	go func() {
 		defer c.pending.Done()
@@ -175,12 +179,17 @@ func (l *Lock) Err() error {
 // does not complete the run. The attempt has failed if the work then returns an error, or
 // if another goroutine has stopped the work in this way. Call [Lock.MarkDone] to prevent
 // that. The lock is released when the work has returned.
-// Within [Client.Partitions], Release only returns an error.
+// Within [Client.Partitions], Release only returns an error. For a [Session.Member] lock,
+// it begins to close the session, and does not wait for that.
 //
 // Release takes no context, because the caller's has often ended by then.
 func (l *Lock) Release() error {
 	if l.grant.partition != "" {
 		return errors.New("holdfast: Release does not apply to a partition, which its worker releases when it moves")
+	}
+	if l.grant.isMember {
+		l.grant.session.beginClose(errMemberReleased)
+		return l.lossErr()
 	}
 	if l.grant.run == "" {
 		return l.finish(nil)
@@ -224,12 +233,12 @@ func (l *Lock) check() {
 	switch state := l.state.Load(); {
 	case state.loss != nil:
 		l.announce(state.loss) // The goroutine that found the loss may have been preempted.
-	case state.isFinished || l.stub != nil:
+	case state.isFinished:
 	case session.loss() != nil:
 		l.loseWithSession(session.loss())
-	case c.transport.router.hasReplaced(l.grant.cluster):
+	case l.stub == nil && c.transport.router.hasReplaced(l.grant.cluster):
 		l.loseUnlessFinished("", errClusterReplaced.Error())
-	case !l.grant.hasDeadline() || l.remaining(c.now(), c.lag.current()) > 0:
+	case l.stub != nil || !l.grant.hasDeadline() || l.remaining(c.now(), c.lag.current()) > 0:
 		if c.open.Err() != nil {
 			l.stopWork(ErrClosed)
 		} else if session != nil && session.lease.ctx.Err() != nil {
@@ -247,6 +256,14 @@ func (l *Lock) check() {
 func (l *Lock) currentLoss() *LostError {
 	l.check()
 	return l.state.Load().loss
+}
+
+// lossErr is like currentLoss, for callers that return an error.
+func (l *Lock) lossErr() error {
+	if loss := l.currentLoss(); loss != nil {
+		return loss
+	}
+	return nil
 }
 
 // lose records a loss, and returns the first one.
@@ -299,6 +316,7 @@ func (l *Lock) announce(loss *LostError) {
 	}
 	l.stopRenewals()
 	l.events.noteLoss(loss)
+	l.lossLog.start()
 }
 
 // finish records that the work has ended with workErr, and waits for the release.
@@ -322,15 +340,12 @@ func (l *Lock) finish(workErr error) error {
 		close(l.finished)
 	}
 	l.mu.Unlock()
-	if l.stub != nil {
-		if loss != nil {
-			return loss
-		}
-		return nil
-	}
 	if s := l.grant.session; s != nil && isFirst {
 		s.remove(l)
 		return l.releaseErr
+	}
+	if l.stub != nil && isFirst {
+		l.settle() // A stub has no goroutine.
 	}
 	<-l.settled
 
@@ -414,13 +429,20 @@ func (l *Lock) renew(ctx context.Context) error {
 // settle ends the lock after its renewals, and reports the result to finish.
 func (l *Lock) settle() {
 	c := l.client
+	if l.stub != nil {
+		l.releaseErr = l.lossErr()
+		close(l.settled)
+		return
+	}
 	l.releaseErr = l.release()
 	if l.releaseErr != nil {
 		c.noteAbandoned()
 	}
-	// Close reports the locks that it leaves, and a lost session is reported only once.
-	if l.releaseErr != nil && c.running.Err() == nil && l.grant.session.loss() == nil {
-		c.log.Warn("holdfast: a "+l.grant.kind()+" was lost or not released", l.grant.kind(), l.grant.name, "error", l.releaseErr)
+	if l.state.Load().loss != nil {
+		l.lossLog.flush()
+	} else if l.releaseErr != nil && c.running.Err() == nil && l.grant.session.loss() == nil {
+		// Close reports the locks that it leaves, and a lost session is reported only once.
+		c.log.Warn("holdfast: a "+l.grant.kind()+" was not released", l.grant.kind(), l.grant.name, "error", l.releaseErr)
 	}
 	l.events.reportEnd()
 	close(l.settled)
@@ -470,10 +492,7 @@ func (l *Lock) deadline() time.Time {
 func (l *Lock) release() error {
 	c, deadline, session := l.client, l.deadline(), l.grant.session
 	if session.hasEnded() {
-		if loss := l.currentLoss(); loss != nil {
-			return loss
-		}
-		return nil
+		return l.lossErr()
 	}
 	if c.running.Err() != nil {
 		return l.lose("", "the client was closed before the work ended, so the lock is left to expire")

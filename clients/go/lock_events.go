@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -112,4 +113,32 @@ func stopTimer(timer *time.Timer) {
 	if timer != nil {
 		timer.Stop()
 	}
+}
+
+// A lossLog logs the loss of one lock or session, once.
+type lossLog struct {
+	lock      *Lock
+	isStarted atomic.Bool
+	once      sync.Once
+}
+
+// start logs the loss on another goroutine, because a blocked logger must not delay the check
+// or the renewal of other locks. It does nothing on nil.
+func (g *lossLog) start() {
+	if g != nil && !g.isStarted.Swap(true) {
+		go g.flush()
+	}
+}
+
+// flush returns when the loss is logged, so that the process cannot exit before that.
+func (g *lossLog) flush() {
+	g.once.Do(func() {
+		l := g.lock
+		loss := l.state.Load().loss
+		// Close reports the locks that it leaves, and a lost session is reported only once.
+		isLostWithSession := loss.Session != "" && !l.grant.isSession
+		if l.client.running.Err() == nil && !isLostWithSession && l.stub == nil {
+			l.client.log.Warn("holdfast: a "+l.grant.kind()+" was lost", l.grant.kind(), l.grant.name, "error", loss)
+		}
+	})
 }

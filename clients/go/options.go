@@ -22,17 +22,18 @@ const (
 	recipeOnce  recipe = "Once"
 	recipeLead  recipe = "Lead"
 
-	recipeSession    recipe = "NewSession"
-	recipeSchedule   recipe = "Schedule"
-	recipePartitions recipe = "Partitions"
+	recipeSession      recipe = "NewSession"
+	recipeRunInSession recipe = "RunInSession"
+	recipeSchedule     recipe = "Schedule"
+	recipePartitions   recipe = "Partitions"
 )
 
 type options struct {
 	recipe      recipe
 	body        acquireBody
-	value       any             // of a leader
-	metadata    json.RawMessage // without that value
-	maxWait     *time.Duration  // nil waits until the context ends
+	metadata    metadata
+	member      string         // the member lock of RunInSession, or ""
+	maxWait     *time.Duration // nil waits until the context ends
 	onError     func(error)
 	onQueued    func(QueuePosition)
 	retryDenied bool
@@ -78,17 +79,14 @@ func (o *options) apply(opts []Option) error {
 			return fmt.Errorf("holdfast: %w", err)
 		}
 	}
-	o.body.Metadata = o.metadata
-	if o.recipe == recipeLead {
-		metadata, err := leaderMetadata(o.value, o.metadata)
-		if err != nil {
-			return fmt.Errorf("holdfast: %w", err)
-		}
-		o.body.Metadata = metadata
+	if err := o.encodeMetadata(); err != nil {
+		return fmt.Errorf("holdfast: %w", err)
 	}
 	switch body := o.body; {
-	case o.recipe == recipeSession && (o.maxWait != nil || body.MinHold+body.MaxHold+body.LockDelay > 0):
-		return errors.New("holdfast: MaxWait, MinHold, MaxHold and LockDelay do not apply to NewSession: pass them with each lock")
+	case o.opensSession() && (o.maxWait != nil || body.MinHold+body.MaxHold+body.LockDelay > 0):
+		return fmt.Errorf("holdfast: MaxWait, MinHold, MaxHold and LockDelay do not apply to %s: pass them with each lock", o.recipe)
+	case o.recipe == recipeRunInSession && o.member == "" && body.Metadata != nil:
+		return errors.New("holdfast: the Metadata of RunInSession belongs to its member lock: also pass Member")
 	case body.Mode != "" && body.Limit > 0:
 		return errors.New("holdfast: Shared and Semaphore cannot be combined")
 	case body.Permits > body.Limit:
@@ -97,6 +95,25 @@ func (o *options) apply(opts []Option) error {
 		return errors.New("holdfast: MinHold cannot exceed MaxHold")
 	}
 	return nil
+}
+
+func (o *options) opensSession() bool {
+	return o.recipe == recipeSession || o.recipe == recipeRunInSession
+}
+
+// encodeMetadata puts the metadata into the request. A leader always has a value, by which the
+// cluster recognizes an election.
+func (o *options) encodeMetadata() (err error) {
+	if o.recipe == recipeLead {
+		if splitValue(o.metadata.fields).value != nil {
+			return errors.New(`the Metadata of a leader cannot have the field "value": pass it as Value`)
+		}
+		if o.metadata.value == nil {
+			o.metadata.value = json.RawMessage("null")
+		}
+	}
+	o.body.Metadata, err = o.metadata.encode()
+	return err
 }
 
 // TTL sets how long the lock or the [Session] outlives a crashed holder, from one second
@@ -186,47 +203,34 @@ func Permits(n int) Option {
 // Value makes [Client.Lead] publish the JSON encoding of v, such as the
 // leader's address, as [Holder.Value]. It is limited to 4 KiB.
 func Value(v any) Option {
-	return func(o *options) error {
-		o.value = v
-		return o.require(recipeLead, "Value")
+	return func(o *options) (err error) {
+		o.metadata.value, err = encodeValue(v)
+		return errors.Join(err, o.require(recipeLead, "Value"))
 	}
-}
-
-// leaderMetadata combines a leader's value with its other metadata, which may be nil. The
-// cluster recognizes an election by the value being the first field.
-func leaderMetadata(value any, others json.RawMessage) (json.RawMessage, error) {
-	metadata, err := encodeJSON(map[string]any{"value": value})
-	if err != nil {
-		return nil, fmt.Errorf("invalid Value: %w", err)
-	}
-	var fields map[string]json.RawMessage
-	_ = json.Unmarshal(others, &fields) // Without metadata, there are no fields.
-	if len(fields) == 0 {
-		return metadata, inRange("size of Value", len(metadata), 0, 4096)
-	}
-	if _, hasValue := fields["value"]; hasValue {
-		return nil, errors.New(`the Metadata of a leader cannot have the field "value": pass it as Value`)
-	}
-	metadata = fmt.Appendf(nil, "%s,%s", metadata[:len(metadata)-1], others[1:])
-	return metadata, inRange("size of Value and Metadata", len(metadata), 0, 4096)
 }
 
 // Metadata attaches the JSON encoding of v to a lock or a [Session], where other clients
 // can read it, as in [Holder.Metadata]. It must be a JSON object of at most 4 KiB, so pass
 // a struct or a map. A leader's metadata also has its [Value], in the field "value".
+// [Lock.SetMetadata] replaces it. For [Client.RunInSession], it is the metadata with which each
+// session acquires its [Member] lock.
 func Metadata(v any) Option {
 	return func(o *options) (err error) {
-		o.metadata, err = encodeJSON(v)
-		if err != nil {
-			return fmt.Errorf("invalid Metadata: %w", err)
+		o.metadata.fields, err = encodeFields(v)
+		return errors.Join(err, o.require(recipeLock, "Metadata", recipeMulti, recipeOnce, recipeLead, recipeSession, recipeRunInSession))
+	}
+}
+
+// Member makes [Client.RunInSession] join a group: it acquires this exclusive lock in each
+// session, and runs the work only while it holds it. Give each process a name of its own below
+// a common prefix, such as "workers/a". A second process with the same name waits.
+func Member(name string) Option {
+	return func(o *options) error {
+		o.member = name
+		if err := checkName(name); err != nil {
+			return errors.New(strings.TrimPrefix(err.Error(), "holdfast: "))
 		}
-		if o.metadata[0] != '{' {
-			return errors.New("invalid Metadata: it must be encoded as a JSON object, so pass a struct or a map")
-		}
-		return errors.Join(
-			o.require(recipeLock, "Metadata", recipeMulti, recipeOnce, recipeLead, recipeSession),
-			inRange("size of Metadata", len(o.metadata), 0, 4096),
-		)
+		return o.require(recipeRunInSession, "Member")
 	}
 }
 
@@ -250,24 +254,25 @@ func OnQueued(f func(QueuePosition)) Option {
 
 // RetryDenied says whether [Client.Lead] reports a denial to [OnError] and campaigns
 // again, instead of returning [ErrDenied]. Set it if a valid key may still arrive
-// through [Config.KeyFile] or [Config.KeyFunc]. The default is false for Lead, and
-// true for [Client.Schedule] and [Client.Partitions].
+// through [Config.KeyFile] or [Config.KeyFunc]. The default is false for Lead and
+// [Client.RunInSession], and true for [Client.Schedule] and [Client.Partitions].
 func RetryDenied(retry bool) Option {
 	return func(o *options) error {
 		o.retryDenied = retry
-		return o.require(recipeLead, "RetryDenied", recipeSchedule, recipePartitions)
+		return o.require(recipeLead, "RetryDenied", recipeRunInSession, recipeSchedule, recipePartitions)
 	}
 }
 
 // OnError makes [Client.Lead] pass the errors after which it campaigns again to
-// f, instead of logging them. The campaign waits until f returns.
+// f, instead of logging them. The campaign waits until f returns. [Client.RunInSession]
+// does the same before it opens a new session.
 //
 // [Client.Schedule] and [Client.Partitions] pass failed work, lost locks, missed runs
 // and outages to f. They call it with one error at a time, and continue meanwhile.
 func OnError(f func(error)) Option {
 	return func(o *options) error {
 		o.onError = f
-		return o.require(recipeLead, "OnError", recipeSchedule, recipePartitions)
+		return o.require(recipeLead, "OnError", recipeRunInSession, recipeSchedule, recipePartitions)
 	}
 }
 

@@ -57,6 +57,17 @@ func (s stopSignal) without(err error) error {
 // hasFailed reports whether the work returned an error other than its stop signal.
 func (r result) hasFailed() bool { return r.stop.without(r.workErr) != nil }
 
+// failure returns the work's error, unless it only repeats the stop signal.
+func (r result) failure() error {
+	if r.hasFailed() {
+		return r.workErr
+	}
+	return nil
+}
+
+// isComplete reports whether the work has succeeded before it was told to stop.
+func (r result) isComplete() bool { return r.loss == nil && r.stop.err == nil && r.workErr == nil }
+
 // err returns the work's error together with the reason why it was stopped. After
 // a loss it drops the cancellation, so that callers do not mistake it for a shutdown.
 func (r result) err() error {

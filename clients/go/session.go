@@ -14,6 +14,8 @@ import (
 
 var errSessionClosed = &compoundError{"holdfast: the session is closed", []error{ErrClosed}}
 
+var errMemberReleased = &compoundError{"holdfast: the member lock is released, which closes its session", []error{ErrReleased, ErrClosed}}
+
 // A Session keeps any number of locks alive with one lease, like a session of ZooKeeper
 // or etcd. Its locks share one deadline, and end together if the process crashes or the
 // session is lost. A lock that is revoked or reaches its [MaxHold] does not end the others.
@@ -28,12 +30,13 @@ type Session struct {
 
 	client *Client
 	lease  *Lock
+	member *Lock    // nil without one; set before the application gets the session
 	locks  sync.Map // has each *Lock as a key until its holder has finished, even if it is lost
 	taken  takenLocks
 
 	mu      sync.Mutex
 	state   sessionState
-	pending int // acquires and locks
+	pending int // acquires, locks, and the work of RunInSession
 	byHand  int // the locks among them that the caller releases
 }
 
@@ -48,35 +51,51 @@ const (
 // NewSession opens a session, which the client renews until it is closed or lost. The
 // options [TTL] and [Metadata] apply. It fails with [ErrUnavailable] after [Config.Timeout].
 //
-// The context limits only the opening. The caller must call [Session.Close].
+// The context limits only the opening. The caller must call [Session.Close]. A process that
+// needs a new session after each loss should use [Client.RunInSession] instead.
 func (c *Client) NewSession(ctx context.Context, opts ...Option) (*Session, error) {
 	o := options{recipe: recipeSession}
 	if err := o.apply(opts); err != nil {
 		return nil, err
 	}
+	opening, cancel := c.open.limit(ctx)
+	defer cancel(nil)
+	s, err := c.startSession(context.WithoutCancel(ctx), func() (*grant, error) { return c.openSession(opening, o.body.TTL, o.body.Metadata) })
+	return s, withContextErr(ctx, err)
+}
+
+// startSession opens a session with open, and renews it. Its context is a child of parent.
+func (c *Client) startSession(parent context.Context, open func() (*grant, error)) (*Session, error) {
 	if err := c.addPending(); err != nil {
 		return nil, err
 	}
-	opening, cancel := c.open.limit(ctx)
-	defer cancel(nil)
-	g, err := c.openSession(opening, o.body.TTL, o.body.Metadata)
+	g, err := open()
 	if err != nil {
 		c.pending.Done()
-		return nil, fmt.Errorf("open a session: %w", withContextErr(ctx, err))
+		return nil, fmt.Errorf("open a session: %w", err)
 	}
-
-	s := &Session{client: c}
-	s.taken.latest.Store(new(lossNotice))
-	s.lease = c.newLock(context.WithoutCancel(ctx), g, firstOnly(func(error) { s.checkLocks() }))
-	s.lease.onRenewal = s.noteRenewal
+	s := c.newSession(parent, g)
 	c.sessions.Store(s, nil)
 	s.lease.startRenewing()
 	context.AfterFunc(s.lease.renewing, func() { c.sessions.Delete(s) })
+	s.followLease()
+	return s, nil
+}
+
+func (c *Client) newSession(parent context.Context, g *grant) *Session {
+	s := &Session{client: c}
+	s.taken.latest.Store(new(lossNotice))
+	s.lease = c.newLock(parent, g, firstOnly(func(error) { s.checkLocks() }))
+	s.lease.onRenewal = s.noteRenewal
+	return s
+}
+
+// followLease makes the end of the session's context stop its holders.
+func (s *Session) followLease() {
 	context.AfterFunc(s.lease.ctx, func() {
 		s.checkLocks()
 		s.endIfIdle()
 	})
-	return s, nil
 }
 
 type sessionBody struct {
@@ -92,6 +111,11 @@ type sessionBody struct {
 func (c *Client) openSession(ctx context.Context, ttl millis, metadata json.RawMessage) (*grant, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.timeout, ErrUnavailable)
 	defer cancel()
+	return c.awaitSession(ctx, ttl, metadata)
+}
+
+// awaitSession is like openSession, but waits through an outage.
+func (c *Client) awaitSession(ctx context.Context, ttl millis, metadata json.RawMessage) (*grant, error) {
 	for {
 		c.lag.probe() // An outdated lag could end the session at once.
 		body := sessionBody{RequestID: rand.Text(), TTL: ttl, Name: c.owner, Metadata: metadata, SupportsRevoke: true}
@@ -117,9 +141,33 @@ func (c *Client) openSession(ctx context.Context, ttl millis, metadata json.RawM
 // ID returns the name by which the cluster knows the session, such as "s-17".
 func (s *Session) ID() string { return s.lease.grant.name }
 
+// Member returns the member lock of a session of [Client.RunInSession]. It panics without the
+// option [Member]. The lock is held until the session is closed, so its [Lock.Release] only
+// stops the work, as [Session.Close] does.
+func (s *Session) Member() *Lock {
+	if s.member == nil {
+		panic("holdfast: the session has no member lock: pass the option Member to RunInSession")
+	}
+	return s.member
+}
+
+// memberOptions returns the options of the member lock, which only the session's end releases.
+func (s *Session) memberOptions(m metadata) options {
+	body := acquireBody{Session: s.ID(), Metadata: m.fields}
+	return options{recipe: recipeRunInSession, body: body, metadata: m, session: s, isByHand: true}
+}
+
+// holdMember keeps the member lock. Its loss stops all holders, but not the session's renewals.
+func (s *Session) holdMember(g *grant) {
+	s.member = s.client.hold(context.WithoutCancel(s.lease.ctx), g, s.lease.stopWork)
+}
+
 // Context returns a context that ends when the session is lost or is being closed. Its
 // cause matches [ErrSessionLost] or [ErrClosed]. Its methods read the clock, like those of
 // [Lock.Context].
+//
+// Within [Client.RunInSession], it also ends with that call's context, and at the loss of the
+// member lock. The cause is then the [LostError] of that lock.
 func (s *Session) Context() context.Context { return s.lease.Context() }
 
 // Err returns nil while the session is open, and afterwards the cause of [Session.Context].
@@ -153,12 +201,7 @@ func (s *Session) Close() error {
 
 // close begins to close the session, and waits for the end. The grace period applies to a panic.
 func (s *Session) close(grace time.Duration) error {
-	s.mu.Lock()
-	s.state = max(s.state, sessionClosing)
-	s.mu.Unlock()
-	s.lease.check()
-	s.lease.stopWork(errSessionClosed)
-	s.endIfIdle()
+	s.beginClose(errSessionClosed)
 	if s.client.work.includesCallerIn(s) {
 		return nil
 	}
@@ -167,6 +210,16 @@ func (s *Session) close(grace time.Duration) error {
 	}
 	s.awaitEnd()
 	return s.lease.releaseErr
+}
+
+// beginClose tells the holders to stop. The last of them to finish ends the session.
+func (s *Session) beginClose(cause error) {
+	s.mu.Lock()
+	s.state = max(s.state, sessionClosing)
+	s.mu.Unlock()
+	s.lease.check()
+	s.lease.stopWork(cause)
+	s.endIfIdle()
 }
 
 // awaitEnd waits until a closing session is closed in the cluster, or is left to expire.

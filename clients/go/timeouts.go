@@ -3,6 +3,7 @@ package holdfast
 import "time"
 
 const (
+	defaultTimeout = 15 * time.Second
 	// An attempt is late if it has no response after its patience, which is shorter
 	// if the call has little time. The next attempt then starts, but the late one
 	// stays open until attemptTimeout, because all nodes or this process may be slow.

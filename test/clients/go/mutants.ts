@@ -102,7 +102,7 @@ export const mutants: readonly GoMutant[] = [
   ]),
   mutant('ignores Retry-After', 'own waiters behind a rate limit', ['call.go', 't.throttle.wait(ctx)', '']),
   mutant('ends a campaign despite RetryDenied', 'key that arrives late', [
-    'election.go',
+    'supervisor.go',
     'o.retryDenied && ',
     'false && ',
   ]),
