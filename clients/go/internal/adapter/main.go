@@ -24,7 +24,7 @@ type command struct {
 	Cron, TimeZone, Session                                                    string
 	Endpoints, Names, Locks                                                    []string
 	Token, TTLMs, MaxHoldMs, TimeoutMs, BusyMs                                 int64
-	Environment, ReportQueue, Prefix                                           bool
+	Environment, ReportQueue, Prefix, Member                                   bool
 	Limit, Count                                                               int
 	MaxPartitions, MaxAttempts                                                 *int
 	RetryMs, HealthyAfterMs, LockDelayMs, CatchUpMs, JitterMs, StartDeadlineMs *int
@@ -40,7 +40,7 @@ func main() {
 		"recipes": []string{"acquire", "withLock", "once", "lead"},
 		"features": []string{
 			"endpoints", "keyFile", "schedule", "partitions", "environment", "closeInside", "sessions", "sequence", "inspect",
-			"notices", "tryLock", "withLocks", "observe", "watch", "listener",
+			"notices", "tryLock", "withLocks", "observe", "watch", "listener", "runInSession", "setMetadata", "view",
 		},
 	})
 	clients, cells := map[string]*holdfast.Client{}, map[string]*cell{}
@@ -74,7 +74,9 @@ func main() {
 		c := &cell{name: cmd.Cell, client: clients[cmd.Endpoint], isWorker: cmd.Recipe == "schedule" || cmd.Recipe == "partitions", stop: stop, results: make(chan error, 1), closings: make(chan command, 1)}
 		c.usesEnvironment = cmd.Environment
 		c.locker = c.client
-		if cmd.Session != "" {
+		if cmd.Recipe == "runInSession" {
+			c.shareLatestSession(cmd)
+		} else if cmd.Session != "" {
 			c.session = sharedSession(c.client, cmd)
 		}
 		cells[cmd.Cell] = c
@@ -91,22 +93,26 @@ func main() {
 type holding struct {
 	token int64
 	err   func() error
+	lock  *holdfast.Lock // nil for a session without a member lock
 }
 
 type cell struct {
-	name       string
-	isWorker   bool
-	isListener bool
-	client     *holdfast.Client
-	locker     locker
-	session    func() (*holdfast.Session, error) // nil without one
-	stop       context.CancelFunc
-	held       atomic.Pointer[holding]
-	results    chan error   // what the work returns
-	closings   chan command // makes the work close the client
-	works      sync.Map     // by token, a *cell for each running work of a schedule or of partitions
+	name          string
+	isWorker      bool
+	isListener    bool
+	client        *holdfast.Client
+	locker        locker
+	session       func() (*holdfast.Session, error) // nil without one
+	stop          context.CancelFunc
+	held          atomic.Pointer[holding]
+	view          atomic.Pointer[holdfast.HolderView]
+	latestSession atomic.Pointer[holdfast.Session] // of runInSession
+	results       chan error                       // what the work returns
+	closings      chan command                     // makes the work close the client
+	works         sync.Map                         // by token, a *cell for each running work of a schedule or of partitions
 
 	usesEnvironment bool
+	lastUpdate      chan struct{} // closed when the latest update of the metadata has ended
 }
 
 func (c *cell) obey(cmd command) {
@@ -130,12 +136,18 @@ func (c *cell) obey(cmd command) {
 		go c.closeSession()
 	case "closeInside":
 		c.closings <- cmd
+	case "setMetadata", "proclaim":
+		c.update(cmd)
 	}
 }
 
 func (c *cell) check() {
 	if c.isListener {
 		go func() { c.report("checked", fields{"reachable": c.client.IsReachable(context.Background())}) }()
+		return
+	}
+	if view := c.view.Load(); view != nil {
+		c.reportView(view)
 		return
 	}
 	held := c.held.Load()
@@ -165,6 +177,10 @@ func (c *cell) run(ctx context.Context, start command) error {
 		return c.observe(ctx, start.Lock)
 	case "watch":
 		return c.watch(ctx, start)
+	case "view":
+		return c.followView(ctx, start)
+	case "runInSession":
+		return c.runInSession(ctx, start)
 	}
 	opts := []holdfast.Option{holdfast.TTL(time.Duration(start.TTLMs) * time.Millisecond)}
 	if c.session != nil {
@@ -348,7 +364,7 @@ func (c *cell) runWorker(ctx context.Context, start command, opts []holdfast.Opt
 }
 
 func (c *cell) work(ctx context.Context, lock *holdfast.Lock) error {
-	c.held.Store(&holding{lock.Token(), lock.Err})
+	c.held.Store(&holding{lock.Token(), lock.Err, lock})
 	c.report("started", fields{
 		"token": lock.Token(), "sequence": lock.Sequence(), "partition": lock.Partition(),
 		"run": lock.Run(), "attempt": lock.Attempt(), "plannedAt": lock.PlannedAt().UnixMilli(),
@@ -361,7 +377,7 @@ func (c *cell) workUnderAll(ctx context.Context, multi *holdfast.MultiLock) erro
 	for _, lock := range multi.Locks() {
 		tokens = append(tokens, lock.Token())
 	}
-	c.held.Store(&holding{tokens[0], multi.Err})
+	c.held.Store(&holding{tokens[0], multi.Err, multi.Locks()[0]})
 	c.report("started", fields{"token": tokens[0], "tokens": tokens, "sequence": multi.Sequence()})
 	return c.awaitResult(ctx)
 }
@@ -383,8 +399,11 @@ func (c *cell) awaitResult(ctx context.Context) error {
 
 func (c *cell) reportStop(cause error) {
 	stopped := fields{"token": c.held.Load().token, "code": codeOf(cause), "endedBy": nil}
-	if loss, ok := errors.AsType[*holdfast.LostError](cause); ok && loss.EndedBy != "" {
-		stopped["endedBy"] = loss.EndedBy
+	if loss, ok := errors.AsType[*holdfast.LostError](cause); ok {
+		stopped["code"] = "lock_lost" // The loss of a session has another code only for a waiter.
+		if loss.EndedBy != "" {
+			stopped["endedBy"] = loss.EndedBy
+		}
 	}
 	c.report("stopped", stopped)
 }

@@ -99,6 +99,10 @@ func hold(ctx context.Context, client *holdfast.Client, innermost locker, work h
 	switch holder {
 	case "leader":
 		return client.Lead(ctx, name, work, ttl)
+	case "member":
+		return client.RunInSession(ctx, func(ctx context.Context, session *holdfast.Session) error {
+			return work(ctx, session.Member())
+		}, ttl, holdfast.Member(name))
 	case "schedule":
 		return client.Schedule(ctx, name, "@every 1h", work, ttl, holdfast.CatchUp(time.Hour))
 	case "partitions":
