@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -78,8 +79,8 @@ func (m metadata) encode() (json.RawMessage, error) {
 // object of at most 4 KiB. Watches and views report the change. A leader keeps its [Value],
 // unless v has the field "value". SetMetadata does not apply to a partition.
 //
-// It works for as long as the lock is held, also after the work was told to stop. Pass
-// [context.WithoutCancel] to announce then that the holder is draining. Calls take effect
+// It works for as long as the lock is held, also after a revocation or another signal to stop.
+// Pass [context.WithoutCancel] to announce then that the holder is draining. Calls take effect
 // in the order in which they begin, and fail with [ErrUnavailable] after [Config.Timeout].
 func (l *Lock) SetMetadata(ctx context.Context, v any) error {
 	if err := l.setMetadata(ctx, v); err != nil {
@@ -99,7 +100,16 @@ func (l *Lock) setMetadata(ctx context.Context, v any) error {
 	if err != nil {
 		return fmt.Errorf("holdfast: %w", err)
 	}
+	if loss := l.currentLoss(); loss != nil && !l.mayOutlast(loss) {
+		return loss
+	}
 	return l.updateMetadata(ctx, func(current metadata) (metadata, error) { return current.withFields(fields), nil })
+}
+
+// mayOutlast reports whether the lock may be held despite the loss. A revoked grant lasts until
+// its deadline, which a stub does not have.
+func (l *Lock) mayOutlast(loss *LostError) bool {
+	return loss.EndedBy == "revoked" && l.stub == nil && l.client.now().Before(l.deadline())
 }
 
 // Proclaim replaces the [Value] that a leader publishes, for the rest of its term.
@@ -119,6 +129,9 @@ func (l *Lock) proclaim(ctx context.Context, v any) error {
 	value, err := encodeValue(v)
 	if err != nil {
 		return fmt.Errorf("holdfast: %w", err)
+	}
+	if loss := l.currentLoss(); loss != nil {
+		return loss
 	}
 	return l.updateMetadata(ctx, func(current metadata) (metadata, error) {
 		if current.value == nil {
@@ -148,11 +161,8 @@ type metadataUpdate struct {
 // updateMetadata derives new metadata from that of the latest call, and publishes it. The
 // function change runs under the lock's mutex.
 func (l *Lock) updateMetadata(ctx context.Context, change func(metadata) (metadata, error)) error {
-	if loss := l.currentLoss(); loss != nil {
-		return loss
-	}
 	if isClosed(l.finished) {
-		return ErrReleased
+		return cmp.Or(l.lossErr(), ErrReleased)
 	}
 	update, err := l.beginUpdate(change)
 	if err != nil {
@@ -170,7 +180,7 @@ func (l *Lock) updateMetadata(ctx context.Context, change func(metadata) (metada
 	case err == nil:
 	case ctx.Err() != nil: // The rejection may be the cause of ctx.
 	case rejection.Code == "token_stale" && l.state.Load().isFinished:
-		return ErrReleased // The release has overtaken this call.
+		return cmp.Or(l.lossErr(), ErrReleased) // The release has overtaken this call.
 	case rejection.Code == "token_stale":
 		return l.lose(rejection.endedBy, rejection.Detail)
 	case rejection.Code == "revision_stale" && l.revision.Load() > update.Revision:

@@ -449,7 +449,7 @@ func codeOf(err error) any {
 		return "run_missed"
 	case errors.As(err, &apiErr):
 		return apiErr.Code
-	case strings.Contains(err.Error(), "already has a schedule"):
+	case strings.Contains(err.Error(), "already has a schedule"), strings.Contains(err.Error(), "invalid size of"):
 		return "invalid_option"
 	}
 	return err.Error()
