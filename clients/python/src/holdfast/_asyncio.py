@@ -6,7 +6,7 @@ import contextvars
 import inspect
 import math
 import threading
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Iterator
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from datetime import date
 from typing import Any, Never, Self, Unpack, overload
@@ -75,8 +75,15 @@ class AsyncLock(BaseLock):
 
     async def proclaim(self, value: object) -> None:
         """Replaces the value that `leader` and `observe` report for this holder."""
+        change = self._change_value(value)
         cancellation = self._client._cancellation()
-        await _in_thread(lambda: self._proclaim(value, cancellation), cancellation)
+        await _in_thread(lambda: self._publish(change, [self.name], cancellation), cancellation)
+
+    async def set_metadata(self, metadata: Mapping[str, Any]) -> None:
+        """Replaces the metadata that other clients see. See `Lock.set_metadata`."""
+        change = self._change_metadata(metadata)
+        cancellation = self._claim.new_cancellation()
+        await _in_thread(lambda: self._publish(change, self.tokens, cancellation), cancellation)
 
     async def release(self) -> None:
         """Releases the lock. Raises LockLost if it was lost before, and Unavailable if no node confirms the release."""

@@ -5,7 +5,7 @@ import inspect
 import itertools
 import math
 import threading
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from datetime import date
 from typing import Any, Never, Self, Unpack
 
@@ -67,7 +67,14 @@ class Lock(BaseLock):
 
     def proclaim(self, value: object) -> None:
         """Replaces the value that `leader` and `observe` report for this holder."""
-        self._proclaim(value, self._client._cancellation())
+        self._publish(self._change_value(value), [self.name], self._client._cancellation())
+
+    def set_metadata(self, metadata: Mapping[str, Any]) -> None:
+        """Replaces the metadata that other clients see. A leader keeps its value, unless `metadata` has a `value`.
+
+        It also works after the work was told to stop, for as long as the lock is held. Then it raises LockLost.
+        """
+        self._publish(self._change_metadata(metadata), self.tokens, self._claim.new_cancellation())
 
     def release(self) -> None:
         """Releases the lock. Raises LockLost if it was lost before, and Unavailable if no node confirms the release.

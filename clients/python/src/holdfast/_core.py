@@ -1,6 +1,6 @@
 """What the blocking and the asyncio interface share: the settings, the open claims, and the state of a held lock."""
 
-import itertools
+import functools
 import math
 import os
 from abc import ABC, abstractmethod
@@ -22,6 +22,7 @@ from ._calls.transport import Transport
 from ._closing import Closing, SessionClosing, Wait, enter_block, wait_until_closed
 from ._errors import HoldfastError, LockLost, logger
 from ._leases.claim import Claim, QueueHandler
+from ._leases.metadata import MetadataChange
 from ._leases.protocol import LockClaim
 from ._leases.session import MemberClaim, SessionClaim
 from ._leases.session_protocol import member_protocol, run_session
@@ -36,6 +37,7 @@ from ._settings.credential_reader import CredentialReader
 from ._settings.credentials import Credentials
 from ._settings.endpoints import parse_endpoints
 from ._settings.files import FilePath
+from ._settings.names import lock_path
 from ._settings.options import (
     HoldOptions,
     PartitionOptions,
@@ -48,7 +50,6 @@ from ._settings.options import (
     schedule_fields,
     session_fields,
     wait_seconds,
-    with_value,
 )
 
 
@@ -98,6 +99,7 @@ class BaseLocker(ABC):
     def _campaign_claim(self, name: str, fields: Json, on_queued: QueueHandler | None, *, delay: float) -> Claim:
         claim = self._claim(name, fields, None, on_queued)
         claim.is_continuous = True
+        claim.metadata.is_for_leader = True
         claim.delay = delay
         return claim
 
@@ -304,7 +306,6 @@ class BaseLock:
     def __init__(self, client: BaseClient, claim: Claim) -> None:
         self._client = client
         self._claim = claim
-        self._revisions = itertools.count(1)
         grant = claim.grant
         self.name: str = claim.name
         self.tokens: Mapping[str, int] = claim.tokens()
@@ -346,15 +347,24 @@ class BaseLock:
         """
         self._claim.mark_done()
 
-    def _proclaim(self, value: object, cancellation: Cancellation) -> None:
+    def _change_value(self, value: object) -> MetadataChange:
         self.check()
-        metadata = with_value(self._claim.fields.get("metadata"), value)
-        # The revision keeps a delayed attempt from overwriting a later value.
-        body = {"token": self.token, "metadata": metadata, "revision": next(self._revisions)}
-        path = f"{self._claim.path}/proclaim"
-        request = Request("POST", path, body, {"token": self.token}, cluster=self._claim.cluster)
+        return self._claim.metadata.replace_value(value)
+
+    def _change_metadata(self, metadata: Mapping[str, Any]) -> MetadataChange:
+        self._claim.add_user()
+        self._claim.check_held()
+        return self._claim.metadata.replace(metadata)
+
+    def _publish(self, change: MetadataChange, names: Iterable[str], cancellation: Cancellation) -> None:
+        for name in names:
+            self._claim.metadata.publish(change, functools.partial(self._send_change, name, cancellation))
+
+    def _send_change(self, name: str, cancellation: Cancellation, fields: Json) -> None:
+        token = {"token": self.tokens[name]}
+        request = Request("POST", f"{lock_path(name)}/proclaim", token | fields, token, cluster=self._claim.cluster)
         try:
             self._client._call(request, cancellation)
         except LockLost as loss:
-            self._claim.lose(loss)
+            self._claim.lose(LockLost(loss.detail, {"lock": name} | loss.details))
             self.check()

@@ -31,6 +31,7 @@ from .._settings.names import lock_path
 from .activity import Activity, open_activities, waiting_interval
 from .garbage import collector
 from .lease import Lease
+from .metadata import MetadataLog
 from .outcomes import DONE, is_clean_exit, run_outcome
 from .reporter import Reporter
 from .states import CallerState, ProtocolState, transition
@@ -105,6 +106,7 @@ class Claim(Activity):
         # The backoff before the first attempt.
         self.delay = 0.0
         self.on_queued: QueueHandler | None = None
+        self.metadata = MetadataLog(fields.get("metadata"))
         self._reporter = None if transport.listener is None else Reporter(transport.listener)
         # The latest position that a node has sent, and the latest that `on_queued` has received.
         self._position: QueuePosition | None = None
@@ -249,6 +251,14 @@ class Claim(Activity):
     def check(self) -> None:
         if (reason := self.stop_reason()) is not None:
             raise reason
+
+    def check_held(self) -> None:
+        """Like `check`, but passes while the lock is kept for work that has been told to stop."""
+        if self.is_inherited() or not self.needs_lease():
+            self.check()
+        loss = self.detect_loss()
+        if loss is not None and not (loss.ended_by == "revoked" and now() < self.lease.deadline):
+            self.check()
 
     def remaining(self) -> float:
         return 0.0 if self.must_stop() else max(0.0, self.lease.stop_at - now())

@@ -77,6 +77,7 @@ class PartitionClaim(WorkClaim):
         """Takes over from the previous call under the same token."""
         self.predecessor = previous
         self.lease = previous.lease
+        self.metadata = previous.metadata
         self.own_work = previous.own_work
         previous.own_work = Leftover()
 

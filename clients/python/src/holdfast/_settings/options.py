@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 _TEN_YEARS = 3650 * 86_400
 _PARTITIONS_MAX = 1000
+_METADATA_BYTES_MAX = 4096
 
 
 class HoldOptions[Ttl = Duration](TypedDict, total=False):
@@ -200,8 +201,17 @@ def _check_run_options(options: RunOptions) -> None:
         raise ValueError(f"max_attempts must be an integer from 1 to 1000, not {attempts!r}")
     if owner is not None and (not isinstance(owner, str) or len(owner) > 256):
         raise ValueError(f"owner must be a string of at most 256 characters, not {owner!r}")
-    if len(_compact(dict(options.get("metadata") or {})).encode()) > 4096:
+    checked_metadata(dict(options.get("metadata") or {}))
+
+
+def checked_metadata(metadata: Mapping[str, Any]) -> Json:
+    """Returns a copy, which later changes of the argument do not affect."""
+    if not isinstance(metadata, Mapping):
+        raise TypeError(f"metadata must be a mapping, not {metadata!r}")
+    text = _compact(dict(metadata))
+    if len(text.encode()) > _METADATA_BYTES_MAX:
         raise ValueError("metadata is limited to 4 KiB of JSON")
+    return dict(json.loads(text))
 
 
 def partition_fields(partitions: int | Iterable[str], options: PartitionOptions) -> Json:
