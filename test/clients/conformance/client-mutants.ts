@@ -138,7 +138,7 @@ export const clientMutants: readonly ClientMutant[] = [
   ),
   mutant('ignores Retry-After', 'own waiters behind a rate limit', [call, 'in (429, 503)', 'in ()']),
   mutant('ends a campaign after a denial', 'key that arrives late', [
-    '_recipes/election.py',
+    '_recipes/supervisor.py',
     'self._retry_denied = retry_denied',
     'self._retry_denied = False',
   ]),

@@ -6,9 +6,9 @@
 `Client` blocks, and `AsyncClient` is for asyncio. `holdfast.postgres` checks fencing tokens in PostgreSQL.
 """
 
-from ._asyncio import AsyncClient, AsyncLock, AsyncSession
+from ._asyncio import AsyncClient, AsyncHolderView, AsyncLock, AsyncSession
 from ._base.clock import now
-from ._blocking import Client, Lock, Running, Session
+from ._blocking import Client, HolderView, Lock, Running, Session
 from ._blocks import AsyncBlock, AsyncLockBlock, Block, LockBlock
 from ._calls.client_events import (
     ClientEvent,
@@ -36,8 +36,17 @@ from ._errors import (
 from ._leases.claim import QueuePosition
 from ._recipes.inspection import Holder, LockInfo, LockSummary, Waiter
 from ._recipes.observer import Leader
+from ._recipes.view_changes import ViewChange, ViewHolder
 from ._recipes.watch import WatchEvent
-from ._settings.options import HoldOptions, LockOptions, PartitionOptions, RunOptions, ScheduleOptions, SessionOptions
+from ._settings.options import (
+    HoldOptions,
+    LockOptions,
+    PartitionOptions,
+    RunInSessionOptions,
+    RunOptions,
+    ScheduleOptions,
+    SessionOptions,
+)
 from ._uninterrupted import uninterrupted
 
 __version__ = "2.0.0"
@@ -46,6 +55,7 @@ __all__ = [
     "AccessDenied",
     "AsyncBlock",
     "AsyncClient",
+    "AsyncHolderView",
     "AsyncLock",
     "AsyncLockBlock",
     "AsyncSession",
@@ -58,6 +68,7 @@ __all__ = [
     "GuardRequired",
     "HoldOptions",
     "Holder",
+    "HolderView",
     "HoldfastError",
     "Leader",
     "Lock",
@@ -74,6 +85,7 @@ __all__ = [
     "RecoveredEvent",
     "ReleaseEvent",
     "RenewalLateEvent",
+    "RunInSessionOptions",
     "RunMissed",
     "RunOptions",
     "Running",
@@ -84,6 +96,8 @@ __all__ = [
     "StaleToken",
     "Unavailable",
     "UnreachableEvent",
+    "ViewChange",
+    "ViewHolder",
     "Waiter",
     "WatchEvent",
     "now",

@@ -6,30 +6,36 @@ import contextvars
 import inspect
 import math
 import threading
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Iterator, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from datetime import date
 from typing import Any, Never, Self, Unpack, overload
 
 from ._base.cancellation import Cancellation
 from ._base.clock import Duration, now
+from ._base.json_object import Json
 from ._base.waitable import Waitable
 from ._blocks import AsyncBlock, AsyncLockBlock, awaited
-from ._closing import Closing, Wait
-from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, done_elsewhere
+from ._closing import Closing, SessionClosing, Wait
+from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, BaseView, OnceResult, done_elsewhere
 from ._errors import ClientClosed, HoldfastError, logger
 from ._leases.claim import Claim, QueueHandler, logging_handler_failure
 from ._leases.session import SessionClaim
 from ._leases.tracking.leftover import BlockWork, Leftover
-from ._recipes.election import Campaign, ErrorHandler
+from ._recipes.election import Campaign
 from ._recipes.inspection import LockInfo, LockSummary, lock_pages, read_lock, read_request
 from ._recipes.observer import Leader, leader_in, leaders
+from ._recipes.reopening import Reopener, ReopeningSession
+from ._recipes.supervisor import ErrorHandler
+from ._recipes.view import Mirror
+from ._recipes.view_changes import ViewChange, ViewHolder
 from ._recipes.watch import Watch, WatchEvent
 from ._recipes.worker import WorkClaim, Worker, current_work
 from ._settings.options import (
     HoldOptions,
     LockOptions,
     PartitionOptions,
+    RunInSessionOptions,
     RunOptions,
     ScheduleOptions,
     SessionOptions,
@@ -37,6 +43,7 @@ from ._settings.options import (
     election_fields,
     lock_fields,
     lock_names,
+    reopening_fields,
     run_fields,
     wait_seconds,
 )
@@ -98,6 +105,73 @@ class AsyncLock(BaseLock):
             self._claim.ensure_finished(error)
             raise
         self._claim.conclude(must_confirm=True)
+
+
+class AsyncHolderView(BaseView):
+    """The holders of a lock or a prefix. Await it or enter it to open it. `HolderView` has the full documentation."""
+
+    def __init__(
+        self, mirror: Mirror, on_change: Callable[[ViewChange, AsyncHolderView], object] | None, timeout: float
+    ) -> None:
+        super().__init__(mirror)
+        self._on_change = on_change
+        self._timeout = timeout
+        self._is_started = False
+        # The event loop keeps only weak references to its tasks.
+        self._reporter: asyncio.Task[None] | None = None
+
+    def __await__(self) -> Generator[Any, None, Self]:
+        return self._open().__await__()
+
+    async def __aenter__(self) -> Self:
+        return await self._open()
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def holders(self) -> tuple[ViewHolder, ...]:
+        """Returns the holders in the order of their locks and tokens. Any thread may call it."""
+        if not self._mirror.has_state():
+            raise RuntimeError("this view is not open: write `async with client.view(name) as view`, or await it")
+        return super().holders()
+
+    async def close(self) -> None:
+        """Ends the view, which keeps its last state. It does not wait for a running call of the listener."""
+        self._mirror.close()
+
+    async def wait(self, timeout: Duration | None = None) -> bool:
+        """Returns True once the view has ended, or False after the timeout. Raises the error that ended it, if any."""
+        has_ended = await _wait_for(self._mirror, self._mirror.has_ended, wait_seconds(timeout))
+        self._raise_error()
+        return has_ended
+
+    async def _open(self) -> Self:
+        mirror = self._mirror
+        try:
+            if not self._is_started:
+                self._is_started = True
+                mirror.start()
+                if self._on_change is not None:
+                    self._reporter = asyncio.create_task(self._report_changes(self._on_change), name="holdfast view")
+            await _wait_for(mirror, mirror.has_start_result, self._timeout)
+            mirror.check_started()
+        except BaseException:
+            mirror.close()
+            raise
+        return self
+
+    async def _report_changes(self, on_change: Callable[[ViewChange, AsyncHolderView], object]) -> None:
+        mirror = self._mirror
+        # A view whose listener has been canceled must not look as if it still reported changes.
+        with contextlib.closing(mirror):
+            while not mirror.is_exhausted():
+                await _wait_for(mirror, mirror.has_news)
+                while (change := mirror.next_change()) is not None:
+                    with mirror.logging_listener_failure():
+                        result = on_change(change, self)
+                        if inspect.isawaitable(result):
+                            await result
+                    await asyncio.sleep(0)
 
 
 class _AsyncLocker[Ttl: Duration](BaseLocker):
@@ -185,7 +259,8 @@ class _AsyncLocker[Ttl: Duration](BaseLocker):
         try:
             try:
                 self._client._process.start(claim)
-                return await self._take(claim)
+                await _take(claim)
+                return AsyncLock(self._client, claim)
             except BaseException as error:
                 await _finish(claim, error)
                 raise
@@ -193,26 +268,23 @@ class _AsyncLocker[Ttl: Duration](BaseLocker):
             claim.ensure_finished(error)
             raise
 
-    async def _take(self, claim: Claim) -> AsyncLock:
-        if claim.on_queued is not None:
-            await _report_positions(claim, claim.on_queued)
-        await _wait_for(claim, claim.has_acquire_result)
-        claim.take()
-        return AsyncLock(self._client, claim)
-
     def _block(self, claim: Claim) -> AsyncBlock[AsyncLock]:
         return AsyncBlock(lambda: self._hold(claim))
 
-    async def _hold(self, claim: Claim) -> AsyncGenerator[AsyncLock]:
+    def _hold(self, claim: Claim) -> AsyncGenerator[AsyncLock]:
+        return self._hold_as(claim, lambda: AsyncLock(self._client, claim))
+
+    async def _hold_as[T](self, claim: Claim, create_handle: Callable[[], T]) -> AsyncGenerator[T]:
         try:
             try:
                 self._client._start_block(claim, holder=asyncio.current_task())
-                lock = await self._take(claim)
+                await _take(claim)
+                handle = create_handle()
                 with (
                     _outlasting_threads(claim, delegates_work=self._client._delegates_work),
                     _cancel_on_stop(claim),
                 ):
-                    yield lock
+                    yield handle
             except BaseException as error:
                 # After a failure, the end of `asyncio.run` cancels even an uninterrupted step, but not its subprocess.
                 if isinstance(error, asyncio.CancelledError) and now() >= claim.grace_until:
@@ -226,7 +298,7 @@ class _AsyncLocker[Ttl: Duration](BaseLocker):
         claim.conclude(must_confirm=False)
 
 
-class AsyncSession(_AsyncLocker[Never], BaseSession):
+class AsyncSession(_AsyncLocker[Never], BaseSession[AsyncLock]):
     """One lease for many locks, which end together. `Session` has the full documentation."""
 
     @property
@@ -263,6 +335,45 @@ class AsyncClient(_AsyncLocker[Duration], BaseClient):
     async def open_session(self, **options: Unpack[SessionOptions]) -> AsyncSession:
         """Opens a session, and renews it until you call its `close`."""
         return await self._open_session(self._session_claim(options))
+
+    async def run_in_session(
+        self,
+        work: Callable[[AsyncSession], object],
+        *,
+        on_error: ErrorHandler | None = None,
+        retry_denied: bool = False,
+        **options: Unpack[RunInSessionOptions],
+    ) -> None:
+        """Awaits `work` in a session. A loss cancels it, and it starts again in a new session.
+
+        See `Client.run_in_session`.
+        """
+        check_work(work, argument="session")
+        session_fields, member_fields = reopening_fields(options)
+        reopener = Reopener(on_error, retry_denied=retry_denied)
+
+        async def continues_after_work(claim: ReopeningSession) -> bool:
+            try:
+                await self._work_in_session(claim, work, options.get("member"), member_fields)
+            except Exception as error:
+                continues = reopener.continues_after(claim, error)
+                if inspect.iscoroutine(reopener.handler_result):
+                    await reopener.handler_result
+                return continues
+            finally:
+                claim.free_abandoned_resources()
+            return reopener.continues_after(claim, None)
+
+        while True:
+            claim = self._reopening_session(session_fields, delay=reopener.delay)
+            try:
+                if not await continues_after_work(claim):
+                    break
+                await _wait_for(claim, claim.is_replaceable)
+            except BaseException as error:
+                await _close_session(claim, error)
+                raise
+        await _close_session(claim, None)
 
     def current_lock(self) -> AsyncLock:
         """Returns the lock of the innermost running function that is decorated with this client's `lock`."""
@@ -393,6 +504,21 @@ class AsyncClient(_AsyncLocker[Duration], BaseClient):
         """Yields the events of one lock, or of all locks with a prefix, in order. See `Client.watch`."""
         return _events_of(self._watch(name, prefix, after=after, state=state))
 
+    def view(
+        self,
+        name: str | None = None,
+        *,
+        prefix: str | None = None,
+        on_change: Callable[[ViewChange, AsyncHolderView], object] | None = None,
+        timeout: Duration | None = None,
+    ) -> AsyncHolderView:
+        """Returns a live view of holders, which `await` or `async with` opens. See `Client.view`.
+
+        `on_change` runs in a task of its own, and may be async.
+        """
+        limit = wait_seconds(timeout, option="timeout")
+        return AsyncHolderView(self._mirror(name, prefix, on_change), on_change, limit)
+
     async def close(self, timeout: Duration | None = None) -> list[str]:
         """Lets scheduled runs finish, cancels all other work, and waits until it has ended. See `Client.close`."""
         await _close(self._closing(timeout, caller=asyncio.current_task()))
@@ -405,8 +531,7 @@ class AsyncClient(_AsyncLocker[Duration], BaseClient):
     async def _open_session(self, claim: SessionClaim) -> AsyncSession:
         try:
             self._process.start(claim)
-            await _wait_for(claim, claim.has_acquire_result)
-            claim.take()
+            await _take(claim)
             return AsyncSession(self, claim)
         except BaseException:
             claim.close()
@@ -418,8 +543,7 @@ class AsyncClient(_AsyncLocker[Duration], BaseClient):
             try:
                 yield session
             except BaseException as error:
-                with anyio_shield():
-                    await _await_all(session._closing(None, caller=asyncio.current_task(), error=error).hand_over())
+                await _close_session(claim, error)
                 raise
             with anyio_shield():
                 await session.close()
@@ -428,6 +552,17 @@ class AsyncClient(_AsyncLocker[Duration], BaseClient):
             claim.close_with_locks()
             raise
         session._raise_loss()
+
+    async def _work_in_session(
+        self, claim: ReopeningSession, work: Callable[[AsyncSession], object], member: str | None, member_fields: Json
+    ) -> None:
+        self._process.start(claim)
+        await _take(claim)
+        session = AsyncSession(self, claim)
+        if member is not None:
+            session._member = await self._acquire(claim.new_membership(member, member_fields))
+        async with AsyncBlock(lambda: self._hold_as(claim.new_work(), lambda: None)):
+            await _execute(work, session)
 
 
 class _WorkerTasks:
@@ -656,6 +791,18 @@ async def _close(closing: Closing) -> None:
         closing.finish_in_background()
 
 
+async def _close_session(claim: SessionClaim, error: BaseException | None) -> None:
+    with anyio_shield():
+        await _await_all(SessionClosing(claim, caller=asyncio.current_task(), limit=math.inf, error=error).hand_over())
+
+
+async def _take(claim: Claim) -> None:
+    if claim.on_queued is not None:
+        await _report_positions(claim, claim.on_queued)
+    await _wait_for(claim, claim.has_acquire_result)
+    claim.take()
+
+
 async def _report_positions(claim: Claim, on_queued: QueueHandler) -> None:
     """Calls the handler with each new queue position, until the wait is over."""
     while await _wait_for(claim, claim.has_acquire_news) and (position := claim.next_position()):
@@ -670,8 +817,8 @@ async def _finish(claim: Claim, error: BaseException | None) -> None:
     await _wait_for(claim, claim.has_release_result, claim.release_timeout())
 
 
-async def _execute[T](work: Callable[[AsyncLock], Awaitable[T] | T], lock: AsyncLock) -> T:
-    result = work(lock)
+async def _execute[Handle, T](work: Callable[[Handle], Awaitable[T] | T], handle: Handle) -> T:
+    result = work(handle)
     return awaited(await result if inspect.isawaitable(result) else result)
 
 

@@ -1,6 +1,8 @@
 """The blocking interface. Its methods wait in the calling thread, and a lost lock sets an event."""
 
 import asyncio
+import contextlib
+import contextvars
 import inspect
 import itertools
 import math
@@ -10,17 +12,23 @@ from datetime import date
 from typing import Any, Never, Self, Unpack
 
 from ._base.clock import Duration
+from ._base.json_object import Json
+from ._base.thread_cache import staying_after_fork
 from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
-from ._closing import Closing, Wait, WorkerClosing, block_on
-from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, OnceResult, done_elsewhere
+from ._closing import Closing, SessionClosing, Wait, WorkerClosing, block_on
+from ._core import BaseClient, BaseLock, BaseLocker, BaseSession, BaseView, OnceResult, done_elsewhere
 from ._errors import ClientClosed, HoldfastError
 from ._leases.claim import Claim, QueueHandler, logging_handler_failure
 from ._leases.failure import is_failure
 from ._leases.session import SessionClaim
 from ._leases.states import ClientState
-from ._recipes.election import Campaign, ErrorHandler
+from ._recipes.election import Campaign
 from ._recipes.inspection import LockInfo, LockSummary, lock_pages, read_lock, read_request
 from ._recipes.observer import Leader, leader_in, leaders
+from ._recipes.reopening import Reopener, ReopeningSession
+from ._recipes.supervisor import ErrorHandler
+from ._recipes.view import Mirror
+from ._recipes.view_changes import ViewChange
 from ._recipes.watch import WatchEvent
 from ._recipes.work_threads import WorkThreads
 from ._recipes.worker import WorkClaim, Worker, current_work
@@ -28,6 +36,7 @@ from ._settings.options import (
     HoldOptions,
     LockOptions,
     PartitionOptions,
+    RunInSessionOptions,
     RunOptions,
     ScheduleOptions,
     SessionOptions,
@@ -35,6 +44,7 @@ from ._settings.options import (
     election_fields,
     lock_fields,
     lock_names,
+    reopening_fields,
     run_fields,
     wait_seconds,
 )
@@ -135,6 +145,26 @@ class Running:
             raise
 
 
+class HolderView(BaseView):
+    """The holders of a lock or a prefix, kept up to date in the background. Leaving its `with` block closes it."""
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Ends the view, which keeps its last state. It does not wait for a running call of the listener."""
+        self._mirror.close()
+
+    def wait(self, timeout: Duration | None = None) -> bool:
+        """Returns True once the view has ended, or False after the timeout. Raises the error that ended it, if any."""
+        has_ended = self._mirror.wait_for(self._mirror.has_ended, wait_seconds(timeout))
+        self._raise_error()
+        return has_ended
+
+
 class _Locker[Ttl: Duration](BaseLocker):
     """The methods that a client and a session share."""
 
@@ -228,7 +258,8 @@ class _Locker[Ttl: Duration](BaseLocker):
         try:
             try:
                 self._client._process.start(claim)
-                return self._take(claim)
+                _take(claim)
+                return Lock(self._client, claim)
             except BaseException as error:
                 _finish(claim, error)
                 raise
@@ -236,21 +267,18 @@ class _Locker[Ttl: Duration](BaseLocker):
             claim.ensure_finished(error)
             raise
 
-    def _take(self, claim: Claim) -> Lock:
-        if claim.on_queued is not None:
-            _report_positions(claim, claim.on_queued)
-        claim.wait_for(claim.has_acquire_result)
-        claim.take()
-        return Lock(self._client, claim)
-
     def _block(self, claim: Claim) -> Block[Lock]:
         return Block(lambda: self._hold(claim))
 
     def _hold(self, claim: Claim) -> Generator[Lock]:
+        return self._hold_as(claim, lambda: Lock(self._client, claim))
+
+    def _hold_as[T](self, claim: Claim, create_handle: Callable[[], T]) -> Generator[T]:
         try:
             try:
                 self._client._start_block(claim, holder=threading.current_thread())
-                yield self._take(claim)
+                _take(claim)
+                yield create_handle()
             except BaseException as error:
                 _finish(claim, error)
                 raise
@@ -261,7 +289,7 @@ class _Locker[Ttl: Duration](BaseLocker):
         claim.conclude(must_confirm=False)
 
 
-class Session(_Locker[Never], BaseSession):
+class Session(_Locker[Never], BaseSession[Lock]):
     """One lease for many locks, which end together. Threads can share it."""
 
     @property
@@ -299,6 +327,46 @@ class Client(_Locker[Duration], BaseClient):
     def open_session(self, **options: Unpack[SessionOptions]) -> Session:
         """Opens a session, and renews it until you call its `close`."""
         return self._open_session(self._session_claim(options))
+
+    def run_in_session(
+        self,
+        work: Callable[[Session], object],
+        *,
+        on_error: ErrorHandler | None = None,
+        retry_denied: bool = False,
+        **options: Unpack[RunInSessionOptions],
+    ) -> None:
+        """Calls `work` in a session, and again in a new session after each loss. It outlasts any outage.
+
+        With `member`, the work runs only while it holds that lock, as `session.member`. The work must stop when
+        `session.lost` is set, and starts again only after it and all blocks in its session have ended.
+
+        It returns when the work returns in a live session, or when the session or the client is closed. Other
+        exceptions of the work, `on_error` and `retry_denied` are as for `lead`.
+        """
+        _check_blocking(work, on_error, argument="session")
+        session_fields, member_fields = reopening_fields(options)
+        reopener = Reopener(on_error, retry_denied=retry_denied)
+
+        def continues_after_work(claim: ReopeningSession) -> bool:
+            try:
+                self._work_in_session(claim, work, options.get("member"), member_fields)
+            except Exception as error:
+                return reopener.continues_after(claim, error)
+            finally:
+                claim.free_abandoned_resources()
+            return reopener.continues_after(claim, None)
+
+        while True:
+            claim = self._reopening_session(session_fields, delay=reopener.delay)
+            try:
+                if not continues_after_work(claim):
+                    break
+                claim.wait_for(claim.is_replaceable)
+            except BaseException as error:
+                _close_session(claim, error)
+                raise
+        _close_session(claim, None)
 
     def current_lock(self) -> Lock:
         """Returns the lock of the innermost running function that is decorated with this client's `lock`."""
@@ -399,6 +467,35 @@ class Client(_Locker[Duration], BaseClient):
         """
         return self._watch(name, prefix, after=after, state=state).events()
 
+    def view(
+        self,
+        name: str | None = None,
+        *,
+        prefix: str | None = None,
+        on_change: Callable[[ViewChange, HolderView], object] | None = None,
+        timeout: Duration | None = None,
+    ) -> HolderView:
+        """Returns a live view of the holders of one lock, or of all locks with a prefix, once it has their state.
+
+        It waits through an outage, or raises Unavailable after `timeout`. `on_change` runs in a thread of its own, and
+        first receives `added` for each holder and then `synced`, possibly before this call has returned.
+        """
+        if inspect.iscoroutinefunction(on_change):
+            raise TypeError("on_change is an async function, which needs holdfast.AsyncClient")
+        limit = wait_seconds(timeout, option="timeout")
+        mirror = self._mirror(name, prefix, on_change)
+        view = HolderView(mirror)
+        try:
+            mirror.start()
+            if on_change is not None:
+                _start_listener(mirror, lambda change: on_change(change, view))
+            mirror.wait_for(mirror.has_start_result, limit)
+            mirror.check_started()
+        except BaseException:
+            mirror.close()
+            raise
+        return view
+
     def close(self, timeout: Duration | None = None) -> list[str]:
         """Lets scheduled runs finish, ends all waits, asks all other work to stop, and waits until it has.
 
@@ -426,8 +523,7 @@ class Client(_Locker[Duration], BaseClient):
     def _open_session(self, claim: SessionClaim) -> Session:
         try:
             self._process.start(claim)
-            claim.wait_for(claim.has_acquire_result)
-            claim.take()
+            _take(claim)
             return Session(self, claim)
         except BaseException:
             claim.close()
@@ -439,7 +535,7 @@ class Client(_Locker[Duration], BaseClient):
             try:
                 yield session
             except BaseException as error:
-                block_on(session._closing(None, caller=threading.current_thread(), error=error).hand_over())
+                _close_session(claim, error)
                 raise
             session.close()
         except BaseException:
@@ -447,6 +543,17 @@ class Client(_Locker[Duration], BaseClient):
             claim.close_with_locks()
             raise
         session._raise_loss()
+
+    def _work_in_session(
+        self, claim: ReopeningSession, work: Callable[[Session], object], member: str | None, member_fields: Json
+    ) -> None:
+        self._process.start(claim)
+        _take(claim)
+        session = Session(self, claim)
+        if member is not None:
+            session._member = self._acquire(claim.new_membership(member, member_fields))
+        with Block(lambda: self._hold_as(claim.new_work(), lambda: None)):
+            completed(work(session))
 
     def _run_worker(
         self, worker: Worker[Any], work: Callable[[Lock], object], on_error: ErrorHandler | None
@@ -495,12 +602,16 @@ def _close(closing: Closing) -> None:
         closing.finish_in_background()
 
 
+def _close_session(claim: SessionClaim, error: BaseException | None) -> None:
+    block_on(SessionClosing(claim, caller=threading.current_thread(), limit=math.inf, error=error).hand_over())
+
+
 def _wait_for(wait: Wait) -> bool:
     return wait.subject.wait_for(wait.is_over, wait.timeout)
 
 
-def _check_blocking(work: object, on_error: ErrorHandler | None = None) -> None:
-    check_work(work)
+def _check_blocking(work: object, on_error: ErrorHandler | None = None, *, argument: str = "lock") -> None:
+    check_work(work, argument=argument)
     if inspect.iscoroutinefunction(work):
         raise TypeError(NEEDS_ASYNC_CLIENT)
     if inspect.iscoroutinefunction(on_error):
@@ -519,6 +630,24 @@ def _report_until_end(worker: Worker[Any], on_error: ErrorHandler) -> None:
             del error
     finally:
         worker.drop_handler()
+
+
+def _start_listener(mirror: Mirror, listener: Callable[[ViewChange], object]) -> None:
+    def report_changes() -> None:
+        with staying_after_fork(), contextlib.closing(mirror):
+            while mirror.wait_for(mirror.has_news) and not mirror.is_exhausted():
+                if (change := mirror.next_change()) is not None:
+                    with mirror.logging_listener_failure():
+                        listener(change)
+
+    threading.Thread(target=report_changes, name="holdfast view", daemon=True, context=contextvars.Context()).start()
+
+
+def _take(claim: Claim) -> None:
+    if claim.on_queued is not None:
+        _report_positions(claim, claim.on_queued)
+    claim.wait_for(claim.has_acquire_result)
+    claim.take()
 
 
 def _report_positions(claim: Claim, on_queued: QueueHandler) -> None:

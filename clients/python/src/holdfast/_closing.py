@@ -28,7 +28,7 @@ from ._base.waitable import Waitable
 from ._calls.listener import CATCH_UP_WAIT
 from ._errors import logger
 from ._leases.activity import Activity
-from ._leases.claim import Claim, held_locks
+from ._leases.claim import Claim
 from ._leases.failure import GRACE_PERIOD, is_failure, uncaught_exception
 from ._leases.session import SessionClaim
 from ._leases.states import ClientState
@@ -156,7 +156,7 @@ class _BaseClosing:
         logger.warning(
             "the failure is raised although the work under %s has not stopped within %g s. "
             "The client keeps renewing until that work returns, or the process ends",
-            _describe(held_locks(self._working_claims())),
+            _enumerate(subject for claim in self._working_claims() for subject in _subjects_of(claim)),
             GRACE_PERIOD,
         )
 
@@ -189,16 +189,16 @@ class _BaseClosing:
                 "close() has waited %g s for the work under %s, and keeps renewing until that work returns. "
                 "Make the work stop when lock.lost is set, or pass timeout to close()",
                 _REPORT_AFTER,
-                _describe(claim.name for claim in claims),
+                _enumerate(claim.subject for claim in claims),
             )
 
     def _abandon_other_work(self) -> None:
         for activity in list(filter(self._is_other_work, self._scope.activities())):
             if isinstance(activity, Claim):
                 logger.warning(
-                    "lock %r is left to expire, because its work was still running when close() stopped waiting. "
+                    "%s is left to expire, because its work was still running when close() stopped waiting. "
                     "Wait for the work first, or pass a longer timeout to close()",
-                    activity.name,
+                    activity.subject,
                 )
             activity.abandon()
 
@@ -419,6 +419,15 @@ def _is_handing_over(activity: Activity) -> bool:
 
 
 def _describe(locks: Iterable[str]) -> str:
-    names = sorted(set(locks))
-    more = f" and {len(names) - _NAMES_MAX} more" if len(names) > _NAMES_MAX else ""
-    return ", ".join(f"lock {name!r}" for name in names[:_NAMES_MAX]) + more or "no lock"
+    return _enumerate(f"lock {name!r}" for name in locks)
+
+
+def _subjects_of(claim: Claim) -> list[str]:
+    """A multi-lock has several, and the work of a session has no lock of its own."""
+    return [f"lock {name!r}" for name in claim.names] or [claim.subject]
+
+
+def _enumerate(subjects: Iterable[str]) -> str:
+    listed = sorted(set(subjects))
+    more = f" and {len(listed) - _NAMES_MAX} more" if len(listed) > _NAMES_MAX else ""
+    return ", ".join(listed[:_NAMES_MAX]) + more or "no lock"

@@ -31,7 +31,10 @@ from ._leases.tracking.submissions import record_submissions, trace_context
 from ._process import Process
 from ._recipes.inspection import Reader
 from ._recipes.partitions import PartitionWorker
+from ._recipes.reopening import ReopeningSession
 from ._recipes.schedule import Scheduler
+from ._recipes.view import Mirror
+from ._recipes.view_changes import ViewHolder
 from ._recipes.watch import Watch, watch_query
 from ._settings.credential_reader import CredentialReader
 from ._settings.credentials import Credentials
@@ -201,9 +204,17 @@ class BaseClient(BaseLocker):
         return LockClaim(self._process.transport, name, self._defaults() | fields, wait=wait, timeout=self._timeout)
 
     def _session_claim(self, options: SessionOptions) -> SessionClaim:
-        fields = self._defaults() | session_fields(options)
-        fields["name"] = fields.pop("owner")
+        fields = self._with_session_defaults(session_fields(options))
         return SessionClaim(self._process.transport, fields, timeout=self._timeout, protocol=run_session)
+
+    def _reopening_session(self, fields: Json, *, delay: float) -> ReopeningSession:
+        fields = self._with_session_defaults(fields)
+        return ReopeningSession(self._process.transport, fields, timeout=self._timeout, delay=delay)
+
+    def _with_session_defaults(self, fields: Json) -> Json:
+        fields = self._defaults() | fields
+        fields["name"] = fields.pop("owner")
+        return fields
 
     def _scheduler(self, job: str, cron: str, options: ScheduleOptions) -> Scheduler:
         plan, fields = schedule_fields(cron, options)
@@ -253,6 +264,11 @@ class BaseClient(BaseLocker):
         cancellation.check()
         return Watch(self._process.transport, query, cancellation)
 
+    def _mirror(self, name: str | None, prefix: str | None, on_change: object) -> Mirror:
+        if not (on_change is None or callable(on_change)):
+            raise TypeError(f"on_change must be a function that takes the change and the view, not {on_change!r}")
+        return Mirror(self._watch(name, prefix, after=None, state=True), has_listener=on_change is not None)
+
     def _closing(self, timeout: Duration | None, *, caller: object, error: BaseException | None = None) -> Closing:
         return Closing(self._process, caller=caller, limit=_closing_limit(timeout), timeout=self._timeout, error=error)
 
@@ -260,22 +276,32 @@ class BaseClient(BaseLocker):
         return wait_until_closed(self._process, caller=caller, timeout=_closing_limit(timeout))
 
 
-class BaseSession(BaseLocker):
+class BaseSession[LockT](BaseLocker):
     def __init__(self, client: BaseClient, session: SessionClaim) -> None:
         self._opener = client
         self._session = session
+        self._member: LockT | None = None
         self.id: str = session.id
         """The ID under which operators see the session."""
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.id} remaining={self.remaining():.1f}>"
 
+    @property
+    def member(self) -> LockT:
+        """The member lock of `run_in_session`. Raises AttributeError if the session has none."""
+        if self._member is None:
+            raise AttributeError(f"session {self.id} has no member lock: pass the option member to run_in_session")
+        return self._member
+
     def check(self) -> None:
         """Raises LockLost or ClientClosed if the work under all its locks must stop. It sends no request."""
+        self._session.add_user()
         self._session.check()
 
     def remaining(self) -> float:
         """Returns how many seconds the session lasts without a renewal. Once it is 0, it stays 0."""
+        self._session.add_user()
         return self._session.remaining()
 
     @property
@@ -285,10 +311,8 @@ class BaseSession(BaseLocker):
     def _new_claim(self, name: str, fields: Json, wait: float) -> Claim:
         return MemberClaim(self._session, name, fields, wait=wait, protocol=member_protocol)
 
-    def _closing(
-        self, timeout: Duration | None, *, caller: object, error: BaseException | None = None
-    ) -> SessionClosing:
-        return SessionClosing(self._session, caller=caller, limit=_closing_limit(timeout), error=error)
+    def _closing(self, timeout: Duration | None, *, caller: object) -> SessionClosing:
+        return SessionClosing(self._session, caller=caller, limit=_closing_limit(timeout), error=None)
 
     def _wait_closed(self, timeout: Duration | None, *, caller: object) -> Wait:
         return wait_until_closed(self._session, caller=caller, timeout=_closing_limit(timeout))
@@ -300,6 +324,29 @@ class BaseSession(BaseLocker):
 
 def _closing_limit(timeout: Duration | None) -> float:
     return math.inf if timeout is None else seconds("timeout", timeout, maximum=math.inf)
+
+
+class BaseView:
+    def __init__(self, mirror: Mirror) -> None:
+        self._mirror = mirror
+
+    def holders(self) -> tuple[ViewHolder, ...]:
+        """Returns the holders in the order of their locks and tokens. It sends no request, and caches its result."""
+        return self._mirror.holders()
+
+    @property
+    def is_synced(self) -> bool:
+        """Whether the view follows the cluster. Otherwise it keeps its last state."""
+        return self._mirror.is_synced()
+
+    @property
+    def error(self) -> Exception | None:
+        """The error that has ended the view, such as AccessDenied."""
+        return self._mirror.failure
+
+    def _raise_error(self) -> None:
+        if self.error is not None:
+            raise self.error
 
 
 class BaseLock:

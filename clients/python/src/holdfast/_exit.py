@@ -15,6 +15,7 @@ from ._errors import ClientClosed, logger
 from ._leases.activity import Activity, open_activities
 from ._leases.claim import Claim
 from ._leases.failure import is_failure, uncaught_exception
+from ._recipes.reopening import ReopeningSession
 from ._recipes.schedule import Scheduler
 from ._recipes.worker import close_all
 
@@ -63,7 +64,7 @@ def _hand_over(*, has_failed: bool) -> None:
     for activity in activities:
         is_cleaned_up = activity.wait_for(activity.is_cleaned_up, 0 if activity.is_overdue() else until - now())
         if not is_cleaned_up and isinstance(activity, Claim) and activity.is_taken:
-            logger.warning("the process exits without releasing lock %r, which expires after its TTL", activity.name)
+            logger.warning("the process exits without releasing %s, which expires after its TTL", activity.subject)
 
 
 def _wait_for_work(activities: list[Activity]) -> None:
@@ -75,6 +76,8 @@ def _wait_for_work(activities: list[Activity]) -> None:
 
 
 def _can_end(claim: Claim) -> bool:
+    if isinstance(claim, ReopeningSession):
+        return claim.work is None or _can_end(claim.work)
     if claim.has_caller_left() or not claim.is_taken:
         return True
     if claim.holder is None:

@@ -96,6 +96,8 @@ class Claim(Activity):
     planned_at: datetime | None = None
     # Whether it renews its lease itself, and does not rely on a session.
     has_own_lease = True
+    # Whether another claim waits for its release, which is then retried without a limit.
+    has_successor = False
 
     def __init__(
         self, transport: Transport, name: str, fields: Json, *, wait: float, timeout: float, lease: Lease | None = None
@@ -140,8 +142,10 @@ class Claim(Activity):
         # Whether a node has confirmed the end of the grant.
         self.is_released = False
 
-        # The two reasons to stop the work. Neither is ever taken back.
+        # The three reasons to stop the work. None is ever taken back.
         self.loss: LockLost | None = None
+        # The session has lost its member lock. Unlike after a loss, the lease is still renewed for the work.
+        self.interruption: LockLost | None = None
         self.is_closing = False
         # Whether a closing client has given up on the work. The lock is then never released, even if its block ends:
         # the end of `asyncio.run` cancels every task, but not the subprocess or the query that the task waits for.
@@ -239,6 +243,8 @@ class Claim(Activity):
         with self._state_mutex:
             if self.detect_loss() is not None:
                 return copy.copy(self.loss)
+            if self.interruption is not None:
+                return copy.copy(self.interruption)
             if self.is_closing:
                 return ClientClosed(f"{self.closed_subject()} is closed")
             if self.has_caller_left():
@@ -350,14 +356,15 @@ class Claim(Activity):
         is_confirmed = self.protocol_state is ProtocolState.ENDED and self.failure is None
         if self.is_run and not self.outcome and self.loss is None and not self.is_inherited():
             raise RuntimeError(_NO_OUTCOME_ERROR.format(run=self.fields["once"], job=self.name))
-        if self.is_inherited() or self.loss is not None or (self.is_run and self.outcome != DONE):
+        was_lost = self.loss is not None or self.interruption is not None
+        if self.is_inherited() or was_lost or (self.is_run and self.outcome != DONE):
             self.check()
         if (self.is_run or must_confirm) and not is_confirmed:
             raise self.failure or Unavailable("unreachable", f"no node confirmed the release of lock {self.name!r}")
 
     def was_interrupted(self) -> bool:
         """Whether the client has asked the work to stop."""
-        return self.is_closing or self.loss is not None
+        return self.is_closing or self.loss is not None or self.interruption is not None
 
     def may_be_incomplete(self) -> bool:
         """Whether the work may have stopped halfway, for example inside a transaction."""

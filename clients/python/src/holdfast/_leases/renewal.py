@@ -29,6 +29,7 @@ class LeaseProtocol(ABC):
         self._transport = claim.transport
         self._renew_at = math.inf
         self._renewal_failures = 0
+        self._release_retry = math.inf if claim.has_successor else _RELEASE_RETRY
         self._monitor = claim.transport.monitor
         self._interest = Interest(
             ttl=claim.lease.ttl, wake=claim.work_calls.wake, report_lateness=claim.report_late_renewal
@@ -113,7 +114,7 @@ class LeaseProtocol(ABC):
             return self._call_to_completion(request)
         except Unavailable as error:
             # Without a known cluster, the token of a late release could belong to a holder in a rebuilt one.
-            until = self._lease.deadline if claim.cluster is None else now() + _RELEASE_RETRY
+            until = self._lease.deadline if claim.cluster is None else now() + self._release_retry
             if now() >= until:
                 raise
             logger.warning("%s was not released, and the client keeps trying: %s", claim.subject, error)
@@ -127,7 +128,7 @@ class LeaseProtocol(ABC):
     def _send_lost_release(self) -> None:
         """Releases a lost lease, which may still exist. Nothing waits for the retries."""
         claim = self._claim
-        for duration in _LOST_RELEASE_GRACE, _RELEASE_RETRY:
+        for duration in _LOST_RELEASE_GRACE, self._release_retry:
             try:
                 self._transport.call(self._release_request(), until=now() + duration, cancellation=claim.handover_calls)
                 claim.is_released = True

@@ -262,8 +262,9 @@ class MemberClaim(Claim):
             raise
 
     def take(self) -> None:
-        if isinstance(self.failure, SessionEnded) or self.session.loss is not None:
-            self.session.check_open()
+        session = self.session
+        if isinstance(self.failure, SessionEnded) or session.loss is not None or session.interruption is not None:
+            session.check_open()
         super().take()
 
     def closed_subject(self) -> str:
@@ -276,6 +277,9 @@ class MemberClaim(Claim):
             session.detect_loss()
         if session.loss is not None and self.needs_lease():
             self.lose(LockLost(f"its {session.loss.detail}", session.loss.details))
+        if (cause := session.interruption) is not None and self.interruption is None and self.needs_lease():
+            detail = f"the work under {self.subject} must stop, because {cause.detail}"
+            self.interruption = LockLost(detail, cause.details | {"lock": self.name})
         return super().detect_loss()
 
     def lose(self, loss: LockLost) -> None:
@@ -316,6 +320,9 @@ class MemberClaim(Claim):
 
     def is_manual(self) -> bool:
         return self.caller_state is CallerState.WORKING and self.holder is None
+
+    def is_held_manually(self) -> bool:
+        return super().is_held_manually() and not self.session.releases_manual_locks
 
     def may_be_working(self) -> bool:
         if self.is_manual():

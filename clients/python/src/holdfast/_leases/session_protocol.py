@@ -15,7 +15,7 @@ from .renewal import LOST_WORK_WAIT, LeaseProtocol
 from .session import MemberClaim, SessionClaim
 from .states import ProtocolState
 
-_WORK_CHECK_INTERVAL = 0.05
+WORK_CHECK_INTERVAL = 0.05
 
 
 def opening_request(fields: Json) -> Request:
@@ -55,7 +55,7 @@ class SessionProtocol(LeaseProtocol):
 
     def _open(self) -> None:
         session = self._session
-        until = now() + session.timeout
+        until = now() + session.wait + session.timeout
         while not session.grant:
             try:
                 response = self._call(opening_request(session.fields), until)
@@ -161,14 +161,19 @@ class SessionProtocol(LeaseProtocol):
             logger.debug("closed %s", session.subject)
             return
         session.advance(ProtocolState.RELEASING_LOST)
-        until = now() + LOST_WORK_WAIT
+        if self._outlast_lost_work(LOST_WORK_WAIT) and not session.is_abandoned:
+            self._send_lost_release()
+
+    def _outlast_lost_work(self, limit: float) -> bool:
+        """Returns False if a member may still be working after `limit` seconds."""
+        session = self._session
+        until = now() + limit
         for member in session.activities():
             while member.may_be_working():
                 if session.handover_calls.is_canceled or now() >= until:
-                    return
-                session.handover_calls.sleep(_WORK_CHECK_INTERVAL)
-        if not session.is_abandoned:
-            self._send_lost_release()
+                    return False
+                session.handover_calls.sleep(WORK_CHECK_INTERVAL)
+        return True
 
     def _release_request(self) -> Request:
         return closing_request(self._session.id, self._session.cluster)

@@ -7,7 +7,7 @@ import contextlib
 import itertools
 import math
 import time
-from collections.abc import Generator, Iterator, Mapping, Set
+from collections.abc import Callable, Generator, Iterator, Mapping, Set
 from dataclasses import dataclass, field
 
 from .._base.cancellation import Cancellation
@@ -60,7 +60,7 @@ def watch_query(name: str | None, prefix: str | None, *, after: str | None, stat
     elif prefix is not None and name is None:
         query = {"prefix": checked_prefix(prefix)}
     else:
-        raise TypeError("watch needs either the name of a lock or a prefix")
+        raise TypeError("a watch or view needs either the name of a lock or a prefix")
     if not isinstance(after, str | None):
         raise TypeError(f"after must be the id of an event, not {after!r}")
     if after is not None:
@@ -76,7 +76,9 @@ class Watch:
         self._transport = transport
         self._query = dict(query)
         self._cursor = self._query.pop("after", None)
-        self._subject = f"the watch of {query.get('lock', query.get('prefix'))!r}"
+        # The name of the lock, or the prefix.
+        self.selection = query.get("lock", query.get("prefix"))
+        self._subject = f"the watch of {self.selection!r}"
         self._reader = StreamReader(transport.router, transport.credentials, cancellation, may_switch_clusters=True)
         self._key_wait = KeyWait(transport.credentials, self._subject)
         self._denials: _Denials | None = None
@@ -90,7 +92,7 @@ class Watch:
             for batch in batches:
                 yield from self.while_open(batch)
 
-    def batches(self) -> Generator[list[WatchEvent]]:
+    def batches(self, *, on_interruption: Callable[[], None] = lambda: None) -> Generator[list[WatchEvent]]:
         """Like `events`, but yields together the events that have arrived together."""
         with ending_with_client():
             while True:
@@ -98,6 +100,7 @@ class Watch:
                     yield from self._read_stream()
                 except NETWORK_ERRORS as error:
                     self._reader.check()
+                    on_interruption()
                     self._survive(error)
                 self._failures += 1
                 self.cancellation.sleep(reconnect_delay(self._failures))
@@ -116,6 +119,8 @@ class Watch:
                 if events:
                     self._record_success()
                     yield events
+                if received[-1].type == "dropped":
+                    raise ConnectionAbortedError("the node has dropped the stream")
 
     def _record_success(self) -> None:
         if self._warn_at == math.inf:

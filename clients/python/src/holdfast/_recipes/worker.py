@@ -22,7 +22,7 @@ from .._leases.claim import Claim
 from .._leases.outcomes import is_clean_exit, is_interruption
 from .._leases.states import WorkerState, transition
 from .._settings.names import lock_path
-from .election import ErrorHandler
+from .supervisor import ErrorHandler
 
 # The least time between two calls, however often the work starts and ends.
 _CALL_INTERVAL_MIN = 0.05

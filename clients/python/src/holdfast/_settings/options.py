@@ -100,15 +100,28 @@ class SessionOptions(TypedDict, total=False):
     """JSON data of up to 4 KiB that other clients can read."""
 
 
+class RunInSessionOptions(TypedDict, total=False):
+    """The options of `run_in_session`."""
+
+    ttl: Duration
+    """How long the session and its locks outlive a crashed process. Default: the client's `ttl`."""
+    owner: str
+    """The name under which operators see the session, and by default its locks. Default: the client's `owner`."""
+    member: str | None
+    """The name of an exclusive lock that is held whenever the work runs."""
+    metadata: Mapping[str, Any] | None
+    """The metadata of the member lock at each join: JSON data of up to 4 KiB."""
+
+
 def reject_generator(work: object) -> None:
     if inspect.isgeneratorfunction(work) or inspect.isasyncgenfunction(work):
         raise TypeError("the work cannot be a generator function, because its body would run after the release")
 
 
-def check_work(work: object) -> None:
+def check_work(work: object, *, argument: str = "lock") -> None:
     """Rejects at once what would otherwise fail only when the lock is granted, which may be days later."""
     if not callable(work):
-        raise TypeError(f"the work must be a function that takes the lock, not {work!r}")
+        raise TypeError(f"the work must be a function that takes the {argument}, not {work!r}")
     reject_generator(work)
     # A decorator may supply some of the arguments in the signature that it advertises.
     if hasattr(work, "__wrapped__") or hasattr(work, "__signature__"):
@@ -119,13 +132,14 @@ def check_work(work: object) -> None:
         # A built-in function may have no signature, and an annotation may use an undefined name.
         return
     try:
-        signature.bind("lock")
+        signature.bind(argument)
     except TypeError as error:
-        raise TypeError(f"the work must take the lock as its only argument, but {work!r} cannot: {error}") from None
+        message = f"the work must take the {argument} as its only argument, but {work!r} cannot: {error}"
+        raise TypeError(message) from None
 
 
-def wait_seconds(wait: Duration | None) -> float:
-    return math.inf if wait is None else seconds("wait", wait, maximum=math.inf)
+def wait_seconds(wait: Duration | None, *, option: str = "wait") -> float:
+    return math.inf if wait is None else seconds(option, wait, maximum=math.inf)
 
 
 def lock_fields(options: LockOptions[Any]) -> Json:
@@ -141,6 +155,18 @@ def hold_fields(options: HoldOptions[Any]) -> Json:
 
 def session_fields(options: SessionOptions) -> Json:
     return _fields(cast(HoldOptions, options), SessionOptions)
+
+
+def reopening_fields(options: RunInSessionOptions) -> tuple[Json, Json]:
+    """Returns the fields of each session, and those of the request for its member lock."""
+    _check_names(options, RunInSessionOptions)
+    member, metadata = options.get("member"), options.get("metadata")
+    if member is not None:
+        lock_path(member)
+    elif metadata is not None:
+        raise ValueError("metadata belongs to the member lock, so it needs the option member")
+    session = _fields(cast(HoldOptions, options | {"metadata": None}), RunInSessionOptions)
+    return session, {} if metadata is None else {"metadata": checked_metadata(metadata)}
 
 
 def lock_names(names: Iterable[str]) -> list[str]:
