@@ -14,7 +14,7 @@ pytestmark = pytest.mark.release
 @pytest.mark.parametrize(
     ("command", "expected"),
     [
-        pytest.param(f'exec "{shutil.which("node")}" "{CLI}" "$@"', "\n5 passed in", id="working"),
+        pytest.param(f'exec "{shutil.which("node")}" "{CLI}" "$@"', "\n7 passed in", id="working"),
         pytest.param("echo no space", "holdfast dev did not start:\nno space", id="failing"),
         pytest.param(None, "the holdfast command is not in PATH", id="missing"),
     ],

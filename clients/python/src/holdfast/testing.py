@@ -1,24 +1,27 @@
 """pytest fixtures for code with locks. Enable them with `pytest_plugins = ["holdfast.testing"]` in conftest.py."""
 
+import contextlib
 import os
 import shutil
 import socket
 import subprocess
 import time
 from collections.abc import Callable, Iterator
+from typing import Any
 
 import pytest
 
 from ._base.clock import now
 from ._blocking import Client
 from ._calls.request import Request
-from ._core import BaseClient
+from ._core import BaseClient, BaseSession
 from ._errors import LockLost
 from ._leases.claim import Claim, open_claims
 from ._leases.session import MemberClaim, SessionClaim
+from ._leases.session_protocol import closing_request
 from ._settings.names import lock_path
 
-__all__ = ["holdfast_client", "holdfast_url", "lose_lock"]
+__all__ = ["holdfast_client", "holdfast_url", "lose_lock", "lose_session"]
 
 _START_TIMEOUT = 60.0
 _CLOSE_TIMEOUT = 15.0
@@ -87,3 +90,29 @@ def lose_lock(holdfast_client: Client) -> Callable[[str], None]:
             holdfast_client._call(request, holdfast_client._cancellation())
 
     return lose
+
+
+@pytest.fixture
+def lose_session(holdfast_client: Client) -> Callable[[BaseSession[Any] | str], None]:
+    """A function that ends a session of this process, given the session or the name of a lock that it holds.
+
+    The session and its holders know of the loss when the function returns.
+    """
+
+    def lose(target: BaseSession[Any] | str) -> None:
+        sessions = _sessions_holding(holdfast_client, target) if isinstance(target, str) else [target._session]
+        live_sessions = [session for session in sessions if session.is_alive()]
+        if not live_sessions:
+            pytest.fail(f"this process has no live session for {target!r} on the node at holdfast_url")
+        for session in live_sessions:
+            session.lose(LockLost("the test closed it"))
+            # The session's own thread may close it first.
+            with contextlib.suppress(LockLost):
+                holdfast_client._call(closing_request(session.id, session.cluster), holdfast_client._cancellation())
+
+    return lose
+
+
+def _sessions_holding(client: Client, name: str) -> list[SessionClaim]:
+    ids = {holder.session for holder in client.inspect(name).holders}
+    return [each for each in open_claims() if isinstance(each, SessionClaim) and each.id in ids]

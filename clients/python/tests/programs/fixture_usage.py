@@ -25,3 +25,20 @@ def test_a_forgotten_lock_does_not_block_the_next_test(holdfast_client, turn):
 def test_wrong_name(lose_lock):
     with pytest.raises(pytest.fail.Exception, match="does not hold lock 'typo'"):
         lose_lock("typo")
+
+
+@pytest.mark.parametrize("by_name", [False, True])
+def test_a_member_joins_again(holdfast_client, lose_session, by_name):
+    tokens = []
+
+    def work(session):
+        tokens.append(session.member.token)
+        if len(tokens) == 1:
+            lose_session("workers/a" if by_name else session)
+            with pytest.raises(holdfast.LockLost, match="the test closed it"):
+                session.member.set_metadata({})
+
+    holdfast_client.run_in_session(work, member="workers/a")
+    assert len(tokens) == 2
+    with pytest.raises(pytest.fail.Exception, match="no live session for 'workers/a'"):
+        lose_session("workers/a")
