@@ -35,6 +35,7 @@ EVENT_KINDS = {
     "RecoveredEvent": "recovered",
 }
 STREAM_FEATURES = ("notices", "tryLock", "withLocks", "observe", "watch", "listener")
+GROUP_FEATURES = ("runInSession", "setMetadata", "view")
 
 
 class WorkFailure(Exception):
@@ -74,6 +75,23 @@ def holders_in(lock):
     return [{"token": each.token, "sequence": each.sequence, "metadata": each.metadata} for each in lock.holders]
 
 
+def viewed(holder):
+    return {"lock": holder.lock, "token": holder.token, "metadata": holder.metadata, "revoked": holder.revoked}
+
+
+def selection_of(start):
+    return {"prefix" if start.get("prefix") else "name": start["lock"]}
+
+
+def code_of(error):
+    return "invalid_option" if isinstance(error, ValueError) else getattr(error, "code", repr(error))
+
+
+def interrupt(thread):
+    """Does to a thread what Ctrl-C does to the main thread."""
+    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(KeyboardInterrupt))
+
+
 class Cell:
     """What both interfaces share. A subclass has `connect`, `run`, `close`, and `spawn` to start the last two."""
 
@@ -84,7 +102,7 @@ class Cell:
     blocks = ("withLock", "tryLock", "withLocks")
     workers = ("schedule", "partitions")
     features: tuple[str, ...] = (*workers, "environment", "closeInside", "sessions", "sequence", "inspect")
-    features += STREAM_FEATURES
+    features += STREAM_FEATURES + GROUP_FEATURES
     without: tuple[str, ...] = ()
 
     def __init__(self, start):
@@ -106,6 +124,16 @@ class Cell:
         if self.recipe in ("observe", "watch"):
             self.subscribe(start)
             return
+        if self.recipe == "view":
+            self.view = None
+            self.spawn(lambda: self.follow_view(selection_of(start)))
+            return
+        # The latest lock and the end of its work. Those of a worker are found by their token.
+        self.locks, self.ends = {}, {}
+        self.busy_seconds = start.get("busyMs", 0) / 1000
+        if self.recipe == "runInSession":
+            self.reopen(start)
+            return
         self.names = start.get("locks")
         self.ttl = start["ttlMs"] / 1000
         self.options = {"max_hold": start.get("maxHoldMs", 0) / 1000 or None}
@@ -122,19 +150,28 @@ class Cell:
             self.options["on_queued"] = lambda queued: self.report("queued", **vars(queued))
         self.mode = {"shared": {"shared": True}, "permits": {"limit": start.get("limit")}}.get(start["mode"], {})
         self.value = start.get("value")
-        self.busy_seconds = start.get("busyMs", 0) / 1000
         if "timeoutMs" in start:
             self.options["wait"] = 1
         if self.recipe == "lead" and "keyFile" in start:
             self.options["retry_denied"] = True
-        # The latest lock and the end of its work. Those of a worker are found by their token.
-        self.locks, self.ends = {}, {}
         if self.recipe in self.workers:
             self.arguments = self.name, start.get("cron") or start.get("count") or start["names"], self.work
             self.options |= {name: start[field] for field, name in PLAIN_OPTIONS.items() if field in start}
             self.options |= {name: start[field] / 1000 for field, name in DURATION_OPTIONS.items() if field in start}
             self.options["on_error"] = self.report_error
         self.spawn(self.run)
+
+    def reopen(self, start):
+        self.ttl = start["ttlMs"] / 1000
+        self.session_key = self.client, start.get("session")
+        self.options = {
+            "ttl": self.ttl,
+            "member": self.name if start.get("member") else None,
+            "metadata": start.get("metadata"),
+            "on_error": self.report_error,
+            "retry_denied": "keyFile" in start,
+        }
+        self.spawn(self.run_in_session)
 
     def block(self, locker):
         if self.recipe == "withLocks":
@@ -146,14 +183,15 @@ class Cell:
         if self.recipe == "observe":
             items, report = self.client.observe(self.name), self.report_leader
         else:
-            selection = {"prefix" if start.get("prefix") else "name": self.name}
-            items, report = self.client.watch(**selection, after=start.get("after")), self.report_event
+            items, report = self.client.watch(**selection_of(start), after=start.get("after")), self.report_event
         self.spawn(lambda: self.follow(items, report))
 
     def obey(self, line):
         command, token = line["command"], line.get("token")
         if command == "check" and self.recipe == "listen":
             self.spawn(self.probe)
+        elif command == "check" and self.recipe == "view":
+            self.report("viewed", synced=self.view.is_synced, holders=[viewed(each) for each in self.view.holders()])
         elif command == "check":
             # The release of a canceled asyncio block waits for the end of every thread that has asked.
             in_thread(lambda: self.report("checked", self.locks[token], held=self.locks[token].remaining() > 0))
@@ -162,6 +200,10 @@ class Cell:
             self.spawn(lambda: self.close(**limit))
         elif command == "closeSession":
             self.spawn(self.close_session)
+        elif command == "setMetadata":
+            self.spawn(lambda: self.update(self.locks[token].set_metadata, line["metadata"]))
+        elif command == "proclaim":
+            self.spawn(lambda: self.update(self.locks[token].proclaim, line["value"]))
         elif command == "stop":
             self.spawn(self.stop)
         else:
@@ -175,7 +217,9 @@ class Cell:
     def report_start(self, lock, end_work):
         key = lock.token if self.recipe in self.workers else None
         self.locks[key], self.ends[key] = lock, end_work
-        if self.recipe == "schedule":
+        if self.recipe == "runInSession":
+            self.report_session(lock)
+        elif self.recipe == "schedule":
             self.report("started", lock, run=lock.run, attempt=lock.attempt, plannedAt=lock.planned_at.timestamp() * 1000)
         elif self.recipe == "partitions":
             self.report("started", lock, partition=str(lock.partition))
@@ -184,6 +228,16 @@ class Cell:
         else:
             self.report("started", token=lock.token, sequence=getattr(lock, "sequence", None))
         hold_gil(self.busy_seconds, each=self.ttl / 20)
+
+    def report_session(self, session):
+        self.session = self.sessions[self.session_key] = Future()
+        self.session.set_result(session)
+        has_member = self.options["member"] is not None
+        self.locks[None] = session.member if has_member else session
+        self.report("started", token=session.member.token if has_member else 0, session=session.id)
+
+    def report_change(self, change, _view):
+        write(cell=self.cell, report="change", type=change.type, **(viewed(change.holder) if change.holder else {}))
 
     def report_lock(self, info):
         waiters = [waiter.sequence for waiter in info.waiters]
@@ -214,16 +268,15 @@ class Cell:
 
     def report_error(self, error, report="error"):
         facts = {"message": str(error), "runs": getattr(error, "runs", [])} if self.reports_messages else {}
-        code = "invalid_option" if isinstance(error, ValueError) else getattr(error, "code", repr(error))
-        self.report(report, code=code, **facts)
+        self.report(report, code=code_of(error), **facts)
 
     @contextlib.contextmanager
-    def settling(self):
+    def settling(self, report="settled"):
         try:
             yield
-            self.report("settled", code=None)
+            self.report(report, code=None)
         except Exception as error:
-            self.report_error(error, "settled")
+            self.report_error(error, report)
 
 
 class BlockingCell(Cell):
@@ -232,6 +285,8 @@ class BlockingCell(Cell):
     def __init__(self, start):
         self.running = Future()
         self.is_stopped = False
+        # The session of the work that is running.
+        self.working_in = None
         super().__init__(start)
 
     def connect(self, start, options):
@@ -252,6 +307,32 @@ class BlockingCell(Cell):
         else:
             if not self.is_stopped:
                 self.report("settled", code=None)
+
+    def follow_view(self, selection):
+        self.thread = threading.current_thread()
+        with self.settling(), contextlib.suppress(KeyboardInterrupt):
+            self.view = self.client.view(**selection, on_change=self.report_change)
+            self.report("viewing")
+            self.view.wait()
+
+    def run_in_session(self):
+        self.thread = threading.current_thread()
+        with self.settling(), contextlib.suppress(KeyboardInterrupt):
+            self.client.run_in_session(self.work_in_session, **self.options)
+
+    def work_in_session(self, session):
+        self.working_in = session
+        try:
+            self.work(session)
+        finally:
+            self.working_in = None
+            # Closing a session that is already lost does not end the call.
+            if self.is_stopped:
+                raise KeyboardInterrupt
+
+    def update(self, method, argument):
+        with self.settling("updated"):
+            method(argument)
 
     def read(self):
         with self.settling():
@@ -303,6 +384,13 @@ class BlockingCell(Cell):
     def stop(self):
         if self.recipe in self.workers:
             self.running.result().stop()
+        elif self.recipe == "view" and self.view is not None:
+            self.view.close()
+        elif self.recipe == "runInSession" and (session := self.working_in) is not None:
+            self.is_stopped = True
+            session.close()
+        elif self.recipe in ("view", "runInSession"):
+            interrupt(self.thread)
         else:
             self.is_stopped = True
             self.report("settled", code=None)
@@ -337,6 +425,31 @@ class AsyncCell(Cell):
         with self.settling(), contextlib.suppress(asyncio.CancelledError):
             async for item in items:
                 report(item)
+
+    async def follow_view(self, selection):
+        self.running = asyncio.current_task()
+        with self.settling(), contextlib.suppress(asyncio.CancelledError):
+            self.view = await self.client.view(**selection, on_change=self.report_change)
+            self.report("viewing")
+            await self.view.wait()
+
+    async def run_in_session(self):
+        self.running = asyncio.current_task()
+        self.is_stopped = False
+        with self.settling(), contextlib.suppress(asyncio.CancelledError):
+            await self.client.run_in_session(self.work_in_session, **self.options)
+
+    async def work_in_session(self, session):
+        try:
+            await self.work(session)
+        finally:
+            # The work has postponed the cancellation.
+            if self.is_stopped:
+                raise asyncio.CancelledError
+
+    async def update(self, method, argument):
+        with self.settling("updated"):
+            await method(argument)
 
     def spawn(self, function):
         # The event loop keeps only weak references to its tasks.
@@ -391,10 +504,26 @@ class AsyncCell(Cell):
         try:
             command = await self.next_end(inbox)
         except asyncio.CancelledError:
-            self.report_stop(lock)
-            command = await self.next_end(inbox)
+            self.report_cancellation(lock)
+            command = await self.last_end(inbox)
         if command == "throw":
             raise WorkFailure
+
+    def report_cancellation(self, lock):
+        if self.recipe == "runInSession" and not lock.lost.is_set():
+            # The caller's own cancellation reaches the work directly.
+            self.report("stopped", code="closed", endedBy=None)
+        else:
+            self.report_stop(lock)
+
+    async def last_end(self, inbox):
+        """A `stop` may follow a loss, and cancels the work of a session once more."""
+        try:
+            return await self.next_end(inbox)
+        except asyncio.CancelledError:
+            if self.recipe != "runInSession":
+                raise
+            return await self.next_end(inbox)
 
     async def next_end(self, inbox):
         while (command := await inbox.get()) == "closeInside":
@@ -402,7 +531,11 @@ class AsyncCell(Cell):
         return command
 
     async def stop(self):
-        self.running.cancel()
+        self.is_stopped = True
+        if self.recipe == "view" and self.view is not None:
+            await self.view.close()
+        else:
+            self.running.cancel()
 
     async def close(self, **limit):
         await self.client.close(**limit)
