@@ -75,6 +75,8 @@ async def hold(client: holdfast.AsyncClient, innermost: Closable) -> None:
     match holder:
         case "leader":
             await client.lead(name, lambda _: work(client))
+        case "member":
+            await client.run_in_session(lambda _: work(client), member=name)
         case "schedule":
             await client.schedule(name, "@every 1h", lambda _: work(client), catch_up=3600)
         case "partitions":

@@ -14,12 +14,13 @@ from events import POLL_INTERVAL, ending, exists, failure, holder, kind_of_work,
 import holdfast
 
 type Closable = holdfast.Client | holdfast.Session
+type Held = holdfast.Lock | holdfast.Session
 
 terminated = threading.Event()
 stopped = threading.Event()
 
 
-def wait_for(file: str, lock: holdfast.Lock | None = None) -> None:
+def wait_for(file: str, lock: Held | None = None) -> None:
     while not exists(file) and not (lock and lock.lost.is_set()):
         time.sleep(POLL_INTERVAL)
 
@@ -40,7 +41,7 @@ def fail() -> None:
     raise failure
 
 
-def work(innermost: Closable, lock: holdfast.Lock) -> None:
+def work(innermost: Closable, lock: Held) -> None:
     def handle_termination() -> None:
         terminated.wait()
         close_and_stop(innermost)
@@ -74,6 +75,8 @@ def start(client: holdfast.Client, innermost: Closable) -> None:
     match holder:
         case "leader":
             start_thread(lambda: client.lead(name, lambda lock: work(client, lock)))
+        case "member":
+            start_thread(lambda: client.run_in_session(lambda session: work(client, session), member=name))
         case "schedule":
             client.schedule(name, "@every 1h", lambda lock: work(client, lock), catch_up=3600)
         case "partitions":
