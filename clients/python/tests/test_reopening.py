@@ -251,6 +251,7 @@ def test_a_second_member_of_one_name_says_why_it_waits(client, operator, clock, 
     assert warnings_in(caplog) == [f"waiting to join as {name}, which first\\nprocess holds"]
 
 
+@pytest.mark.release
 def test_a_denial_ends_the_call(secure_options):
     with holdfast.Client(**secure_options) as client, pytest.raises(holdfast.AccessDenied):
         client.run_in_session(print, member="payroll")

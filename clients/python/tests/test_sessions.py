@@ -88,6 +88,22 @@ def test_a_session_that_an_operator_has_closed_names_that_cause(client, clock, o
 
 
 @pytest.mark.usefixtures("no_background_calls")
+@pytest.mark.parametrize(
+    "call",
+    [holdfast.Lock.release, lambda lock: lock.set_metadata({}), None],
+    ids=["release", "set_metadata", "acquire"],
+)
+def test_any_call_that_finds_a_session_closed_by_force_loses_it_with_that_cause(client, operator, name, call):
+    session = client.open_session()
+    lock = session.acquire(name)
+    operator.call("DELETE", f"/v1/sessions/{session.id}")
+    for step in (lambda: call(lock) if call else session.acquire(f"{name}/next")), session.check:
+        with pytest.raises(holdfast.LockLost, match="is lost: it was closed by an operator") as loss:
+            step()
+        assert loss.value.ended_by == "session_closed"
+
+
+@pytest.mark.usefixtures("no_background_calls")
 def test_one_thread_and_one_call_renew_all_locks(proxied, gateway, clock, name):
     locks = [proxied.acquire(f"{name}/{number}") for number in range(50)]
     until(lambda: not any(name in thread.name for thread in threading.enumerate()))

@@ -105,7 +105,7 @@ def lose_session(holdfast_client: Client) -> Callable[[BaseSession[Any] | str], 
         if not live_sessions:
             pytest.fail(f"this process has no live session for {target!r} on the node at holdfast_url")
         for session in live_sessions:
-            session.lose(LockLost("the test closed it"))
+            session.lose(LockLost("it was closed", {"endedBy": "session_closed"}))
             # The session's own thread may close it first.
             with contextlib.suppress(LockLost):
                 holdfast_client._call(closing_request(session.id, session.cluster), holdfast_client._cancellation())

@@ -35,7 +35,7 @@ def test_a_member_joins_again(holdfast_client, lose_session, by_name):
         tokens.append(session.member.token)
         if len(tokens) == 1:
             lose_session("workers/a" if by_name else session)
-            with pytest.raises(holdfast.LockLost, match="the test closed it"):
+            with pytest.raises(holdfast.LockLost, match="it was closed"):
                 session.member.set_metadata({})
 
     holdfast_client.run_in_session(work, member="workers/a")

@@ -98,19 +98,21 @@ class SessionClaim(Claim):
         """The session's thread wakes up, and tells the members."""
         with self._state_mutex:
             if self.loss is None:
+                cause = loss.detail
                 details = loss.details | {"session": self.id}
                 if details.get("revoked"):
                     details["endedBy"] = "revoked"
-                self.loss = LockLost(f"{self.subject} is lost: {self._cause_of(loss)}", details)
+                elif self._was_closed(loss):
+                    cause = "it was closed by an operator or another client"
+                    details["endedBy"] = "session_closed"
+                self.loss = LockLost(f"{self.subject} is lost: {cause}", details)
                 self.work_calls.cancel()
                 self._notify()
 
-    def _cause_of(self, loss: LockLost) -> str:
-        """A node says only that a session has ended. Before its deadline, it cannot have expired."""
-        has_ended = loss.details.get("code") == "session_ended" and not loss.details.get("revoked")
-        if has_ended and now() < self.lease.deadline:
-            return "it was closed by an operator or another client"
-        return loss.detail
+    def _was_closed(self, loss: LockLost) -> bool:
+        """A node may say only that a session has ended. Before its deadline, it cannot have expired."""
+        has_ended = loss.details.get("code") == "session_ended"
+        return loss.ended_by == "session_closed" or (has_ended and now() < self.lease.deadline)
 
     # The members come and go.
 
@@ -276,13 +278,14 @@ class MemberClaim(Claim):
         if now() >= session.lease.stop_at or self.transport.router.has_left(self.cluster):
             session.detect_loss()
         if session.loss is not None and self.needs_lease():
-            self.lose(LockLost(f"its {session.loss.detail}", session.loss.details))
+            self.lose(_loss_with(session.loss))
         if (cause := session.interruption) is not None and self.interruption is None and self.needs_lease():
             detail = f"the work under {self.subject} must stop, because {cause.detail}"
             self.interruption = LockLost(detail, cause.details | {"lock": self.name})
         return super().detect_loss()
 
     def lose(self, loss: LockLost) -> None:
+        loss = self._pass_to_session(loss)
         with self._state_mutex:
             self.freeze_deadline()
             super().lose(loss)
@@ -291,6 +294,14 @@ class MemberClaim(Claim):
             self.session.is_abandoned = True
         if self.is_taken and self.needs_lease():
             self.session.remove_dependent(self)
+
+    def _pass_to_session(self, loss: LockLost) -> LockLost:
+        """A call for one lock can be the first to learn that another caller has closed the session."""
+        session = self.session
+        if loss.ended_by != "session_closed" or not session.is_alive():
+            return loss
+        session.lose(LockLost(loss.detail, {"endedBy": loss.ended_by}))
+        return _loss_with(session.loss or loss)
 
     def _outlasts_loss(self, loss: LockLost) -> bool:
         # A manual lock is often left to its session, and never released.
@@ -380,6 +391,11 @@ class MemberClaim(Claim):
         finally:
             self.session.forget(self)
             self.advance(ProtocolState.ENDED)
+
+
+def _loss_with(session_loss: LockLost) -> LockLost:
+    """Converts the loss of a session to that of its members."""
+    return LockLost(f"its {session_loss.detail}", session_loss.details)
 
 
 def taken_loss(entry: Json) -> LockLost:

@@ -169,6 +169,7 @@ class MembershipClaim(MemberClaim):
             BackgroundThread(f"holdfast {self.name}").run(self._explain_wait)
 
     def lose(self, loss: LockLost) -> None:
+        loss = self._pass_to_session(loss)
         with self._state_mutex:
             cause = LockLost(f"member lock {self.name!r} is lost: {loss.detail}", {"lock": self.name} | loss.details)
             has_interrupted = self.session.interrupt(cause)
