@@ -17,6 +17,12 @@ export type Route = (typeof routes)[number]
 
 export type NodeFault = 'killed' | 'frozen'
 
+interface NodeStatus {
+  readonly appliedIndex: number
+  /** The digest of the node's last checkpoint. */
+  readonly digest: { readonly index: number } | null
+}
+
 export class Deployment {
   readonly route: Route
   readonly caFile: string
@@ -115,14 +121,27 @@ export class Deployment {
     for (const node of this.nodes.slice(1)) await this.fail(node, 'killed')
   }
 
-  /** Ends all faults, and waits until every node is ready. */
-  async recover(): Promise<void> {
+  /** Ends all faults, and waits until every node is ready. `flags` apply to this start of the killed nodes. */
+  async recover(flags: Flags = {}): Promise<void> {
     for (const [node, fault] of this.#faults) {
-      if (fault === 'killed') this.#startNode(node)
+      if (fault === 'killed') this.#startNode(node, flags)
       else node.signal('SIGCONT')
     }
     await Promise.all(this.nodes.map((node) => node.ready()))
     this.#faults.clear()
+  }
+
+  async statusOf({ url }: ClusterNode): Promise<NodeStatus> {
+    const headers = { authorization: `Bearer ${this.operatorKey}` }
+    return JSON.parse((await call(`${url}/v1/cluster`, { method: 'GET', headers })).text)
+  }
+
+  /** Waits until every node has a checkpoint beyond this log index. After a restart, it lacks the earlier events. */
+  async untilCheckpointAfter(index: number): Promise<void> {
+    for (const node of this.nodes) {
+      const hasCheckpoint = async (): Promise<boolean> => ((await this.statusOf(node)).digest?.index ?? 0) > index
+      await until(`${node.id} has a checkpoint after the index ${index}`, hasCheckpoint, 200)
+    }
   }
 
   /** Gives the clients' identity another key, and waits until every node accepts it. */
@@ -163,7 +182,7 @@ export class Deployment {
     }
   }
 
-  #startNode(node: ClusterNode): void {
+  #startNode(node: ClusterNode, flags: Flags): void {
     const file = this.#identityFile
     const peerTls = { 'peer-cert': file, 'peer-key': file, 'peer-ca': this.caFile }
     // Only the cell's own requests then use plain HTTP.
@@ -174,6 +193,7 @@ export class Deployment {
       ...peerTls,
       ...clientTls,
       ...this.#flags.get(node),
+      ...flags,
     })
   }
 }

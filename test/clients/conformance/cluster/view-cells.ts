@@ -1,5 +1,6 @@
 // A view lists the holders of a lock or a prefix, reports only real changes, and says when it is not up to date.
 import assert from 'node:assert/strict'
+import type { Flags } from '../../../support/processes/process-cluster.ts'
 import { reach } from '../cell.ts'
 import type { Deployment } from './deployment.ts'
 import { longTtlMs } from './operator.ts'
@@ -119,12 +120,14 @@ export const viewCells: ClusterCells = {
 
       const successor = await scene.whileStopped(async () => {
         // The first restart ends the streams, and the second makes the nodes forget the events.
-        await restartNodes(deployment)
+        await restartNodes(deployment, { 'checkpoint-entries': '1' })
         const brief = await addHolder(scene, `${lock}/brief`)
+        const { appliedIndex } = await deployment.statusOf(await deployment.leader())
         for (const { lock: name, token } of [brief, gone, replaced]) await operator.send('release', name, { token })
         await operator.send('revoke', revoked.lock, { token: revoked.token })
         for (const holder of [draining, { ...same, metadata: {} }, same]) await proclaim(scene, holder)
         const holder = await addHolder(scene, replaced.lock)
+        await deployment.untilCheckpointAfter(appliedIndex)
         await restartNodes(deployment)
         return holder
       })
@@ -220,7 +223,7 @@ function proclaim({ operator }: Scene, { lock, token, metadata }: ExpectedHolder
   return operator.send('proclaim', lock, { token, metadata })
 }
 
-async function restartNodes(deployment: Deployment): Promise<void> {
+async function restartNodes(deployment: Deployment, flags?: Flags): Promise<void> {
   for (const node of deployment.nodes) await deployment.fail(node, 'killed')
-  await deployment.recover()
+  await deployment.recover(flags)
 }
