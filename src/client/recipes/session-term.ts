@@ -59,10 +59,7 @@ export class SessionTerm implements OpenResource {
     leave()
     this.#overlapWarning?.cancel()
     this.#work.finish()
-    // The next term needs the old session closed, but the caller of a finished one must not wait for an outage to end.
-    const { signal } = this.#supervisor
-    const isLast = end === 'finished' || signal.aborted
-    this.#closed.resolve(isLast ? session.closeAfterAllWork({}) : session.closeThroughOutage(signal))
+    this.#closed.resolve(this.#close(end))
     await this.#closed.promise
     session.workResources.remove(this)
     return end
@@ -146,6 +143,21 @@ export class SessionTerm implements OpenResource {
     } catch (error) {
       return hasSessionEnded(error) ? lockLost({ what: `session ${session}`, why: 'it has ended' }) : null
     }
+  }
+
+  /** Step 3. The next term needs the old session closed, but the last one must not wait for an outage to end. */
+  async #close(end: TermEnd): Promise<void> {
+    const supervisor = this.#supervisor
+    const isLast = (): boolean => end === 'finished' || supervisor.signal.aborted
+    if (!isLast()) await this.#session.closeThroughOutage(supervisor.signal)
+    // If the caller has aborted meanwhile, that may have canceled the request, so it is sent again.
+    if (!isLast()) return
+    await this.#session.closeWithoutWaiting().catch((error: unknown) => {
+      supervisor.reportFailedTerm(
+        `the work of runInSession() has ended, but closing session ${this.name} failed`,
+        error,
+      )
+    })
   }
 
   #reportFailure(error: unknown): void {

@@ -385,15 +385,15 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
     await Promise.allSettled(locks.map((work) => work.end(this.#closedError(), {})))
   }
 
-  /** Closes a session whose work has ended, whether or not it is lost. It never rejects, because the session expires. */
-  async closeAfterAllWork(options: EndOptions): Promise<void> {
-    await this.#finishClose(options).catch(() => {})
+  /** Like `close`, for a caller that has already waited for all work. */
+  async closeWithoutWaiting(): Promise<void> {
+    await this.#finishClose({})
   }
 
-  /** Like `closeAfterAllWork`, but waits through any outage, until `signal` aborts. */
+  /** Closes a session whose work has ended, waiting through any outage. If that fails, the session expires. */
   async closeThroughOutage(signal: CallerSignal): Promise<void> {
-    if (this.loss === null) return this.closeAfterAllWork({ signal, timeoutMs: Infinity })
-    await this.closeLost(signal)
+    if (this.loss !== null) await this.closeLost(signal)
+    else await this.closeBecause(this.#closedError, { signal, timeoutMs: Infinity }).catch(() => {})
     this.#closeEnded.stop()
   }
 

@@ -19,7 +19,8 @@ export interface RunInSessionOptions extends Omit<SessionOptions, 'timeoutMs' | 
   readonly signal?: AbortSignal | undefined
   /**
    * Called when the work throws while its session is live, and when the cluster denies or rejects the session or the
-   * member lock. The call continues. If this callback throws or rejects, so does the call. Default: a process warning.
+   * member lock. The call continues. It also receives a failed close after finished work. If this callback throws or
+   * rejects, so does the call. Default: a process warning.
    */
   readonly onError?: ((error: unknown) => void) | undefined
 }
