@@ -91,6 +91,21 @@ const lead: Row = {
   closed: cell('released', 'signal closed', 'resolves'),
 }
 
+const sessionLost = 'onTrouble session_lost'
+const waitsToJoin = 'onTrouble waits_to_join'
+
+/** The lock is the member lock. Its holder is like a leader, except that the client also reports each loss. */
+const member: Row = {
+  ...lead,
+  'outage longer than the TTL': cell('expired', sessionLost, 'signal lock_lost', waitsToJoin, 'again'),
+  'work hangs': cell('revoked', sessionLost, 'signal lock_lost revoked', outlives),
+  revoked: cell('released', sessionLost, 'signal lock_lost revoked', waitsToJoin, 'again'),
+  broken: cell('broken', sessionLost, 'signal lock_lost broken', waitsToJoin, 'again'),
+  // The work returns within the safety margin, and the client then closes its session.
+  'maximum hold time': cell('released', sessionLost, 'signal lock_lost max_hold', waitsToJoin, 'again'),
+  'work throws': cell('released', 'onError failure', waitsToJoin, 'again'),
+}
+
 const schedule: Row = {
   denied: { ...cell('never granted', 'onError forbidden'), repeats: true },
   'outage shorter than the TTL': cell('kept'),
@@ -186,6 +201,11 @@ export const nodeRows = {
   leadInSession: forNode(
     { ...lead, 'outage longer than the TTL': cell('expired', 'signal lock_lost', 'rejects session_ended') },
     cell('released', 'onError outcome_unknown', 'resolves'),
+    cell('released', 'onError failure', 'rejects failure'),
+  ),
+  member: forNode(
+    member,
+    cell('expired', 'onError outcome_unknown', 'resolves'),
     cell('released', 'onError failure', 'rejects failure'),
   ),
   schedule: forNode(schedule, cell('released', 'onError outcome_unknown')),

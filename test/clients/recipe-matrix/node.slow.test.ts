@@ -207,6 +207,7 @@ t.test('every method that takes a lock has a row', async (t) => {
       'leader',
       'observe',
       'watch',
+      'view',
     ],
     ...[
       'constructor',
@@ -221,6 +222,13 @@ t.test('every method that takes a lock has a row', async (t) => {
       'closeBecause',
       'closeLost',
       'closeInBackground',
+      'closeWithoutWaiting',
+      'closeThroughOutage',
+      'workResources',
+      'whenInnerWorkEnded',
+      'stop',
+      'stopWithoutMember',
+      'readTokens',
     ].map((method) => `session.${method}`),
   ]
   const methods = [...methodsOf(LockClient), ...methodsOf(HeldSession).map((method) => `session.${method}`)]

@@ -134,6 +134,12 @@ export const recipes: Readonly<Record<string, Readonly<Record<string, Recipe>>>>
       start: inSession((session, p) => session.lead(p.name, p.work, { ...p.options, onError: p.tell('onError') })),
     },
   },
+  runInSession: {
+    'as a member': {
+      row: rows.member,
+      start: (p) => p.client.runInSession(p.work, { ...p.options, member: p.name, onError: p.tell('onError') }),
+    },
+  },
   once: inModes<object>({ 'as a standby': {}, 'without waiting': { waitMs: 0 } }, (mode) =>
     running((p) => p.client.once(p.name, 'today', p.work, { ...p.options, ...mode }), true),
   ),

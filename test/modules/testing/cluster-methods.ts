@@ -59,6 +59,16 @@ export function testClusterMethods(t: Test, time: 'real' | 'virtual'): void {
       await (await next).release()
     })
 
+    t.test('loseSession: the session and its locks are lost, and it can be repeated', async (t) => {
+      const name = newName()
+      const session = await cluster.client().session()
+      const lock = await session.acquire(name)
+      await cluster.loseSession(session)
+      t.match([session.signal.reason, lock.signal.reason], [{ code: 'lock_lost' }, { code: 'lock_lost' }])
+      t.same((await cluster.client().inspect(name)).holders, [])
+      await cluster.loseSession(session.id)
+    })
+
     t.test('loseLock of a lock that is not held is an error', async (t) => {
       const name = newName()
       await t.rejects(cluster.loseLock(name), { message: /is not held/ })
