@@ -278,7 +278,7 @@ func (a *acquisition) poll(ctx context.Context) (*response, error) {
 			name:     nameInPath,
 			cluster:  cluster,
 			priority: ordinary,
-			body:     func(isProbe bool) (any, time.Duration) { return a.attemptBody(body, pollMax, isProbe) },
+			body:     func(share float64) (any, time.Duration) { return a.attemptBody(body, pollMax, share) },
 			matches:  matches,
 		}
 		resp, err := c.transport.do(ctx, acquire)
@@ -327,7 +327,7 @@ func (a *acquisition) reportPosition(position QueuePosition) {
 }
 
 // attemptBody returns the body of an attempt, and how long a node may hold it.
-func (a *acquisition) attemptBody(body acquireBody, pollMax time.Duration, isProbe bool) (any, time.Duration) {
+func (a *acquisition) attemptBody(body acquireBody, pollMax time.Duration, pollShare float64) (any, time.Duration) {
 	wait := waitPerAttempt
 	if a.maxWait != nil {
 		if *a.maxWait == 0 {
@@ -338,10 +338,7 @@ func (a *acquisition) attemptBody(body acquireBody, pollMax time.Duration, isPro
 	}
 	// The poll outlasts a short wait, so that the node ends it with a rejection.
 	poll := min(pollMax, wait+250*time.Millisecond)
-	if isProbe {
-		// Otherwise a second silent node would go unnoticed for another long poll.
-		poll = min(pollMax, 100*time.Millisecond)
-	}
+	poll = min(poll, max(time.Duration(float64(poll)*pollShare), 100*time.Millisecond))
 	pollMillis := toMillis(poll)
 	body.Wait, body.Poll = toMillis(wait), &pollMillis
 	return body, poll

@@ -65,6 +65,14 @@ func (a *attempt) earlyReport() report {
 	return report{attempt: a, err: errSilent, isOpen: true, isEarly: true}
 }
 
+// pollShare returns the share of a long poll for which the attempt may occupy its connection.
+func (a *attempt) pollShare() float64 {
+	if a.isProbe {
+		return 0 // Otherwise a second silent node would go unnoticed for another long poll.
+	}
+	return a.pool.pollShare()
+}
+
 // isDefinite reports whether another attempt would end in the same way.
 func (r report) isDefinite() bool {
 	return r.err == nil || isRejection(r.err) || errors.Is(r.err, errClusterReplaced) || errors.Is(r.err, errWrongName) ||
@@ -111,10 +119,12 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 		p.put(conn, true)
 		return report{attempt: a, err: errSilent}
 	}
+	p.inUse.Add(1)
+	defer p.inUse.Add(-1)
 	var poll time.Duration
 	if req.body != nil {
 		var body any
-		body, poll = req.body(a.isProbe)
+		body, poll = req.body(a.pollShare())
 		httpReq.body, _ = encodeJSON(body) // All bodies are plain structs.
 	}
 	if a.claim.isUrgent {

@@ -35,6 +35,7 @@ type pool struct {
 	markClosed  context.CancelFunc
 	respondedAt atomic.Pointer[time.Time]     // nil before the first definite response
 	late        atomic.Pointer[chan struct{}] // see lateSignal
+	inUse       atomic.Int32                  // how many connections have a request in progress
 
 	mu               sync.Mutex
 	ordinary, urgent dialer
@@ -126,6 +127,16 @@ func (p *pool) furtherWait(claim claim) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return claim.patience - time.Since(p.ordinary.servedAt)
+}
+
+// pollShare is below 1 while there are fewer connections than waiters, so that each waiter
+// still polls at its usual rate. With whole polls, the last ones would get their turn only
+// after losing their queue positions. The caller's own connection must count as in use.
+func (p *pool) pollShare() float64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	inUse := float64(p.inUse.Load())
+	return inUse / (inUse + float64(len(p.ordinary.queue)))
 }
 
 // startDials needs the mutex.

@@ -151,6 +151,34 @@ func TestThousandDistantWaitersLeaveADeadNodeInTime(t *testing.T) {
 	})
 }
 
+// A waiter keeps its queue position for ten seconds between two polls.
+func TestWaitersKeepTheirPositionsDuringSlowHandshakes(t *testing.T) {
+	const waiters = 300
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		acquire(t, f.client(Config{}, "a"), TTL(time.Hour))
+		handshakes := time.Tick(250 * time.Millisecond)
+		f.failToConnect("dial", func(ctx context.Context) error {
+			select {
+			case <-handshakes:
+			case <-ctx.Done():
+			}
+			return ctx.Err()
+		})
+		f.startWaiters(f.client(Config{}, "a"), waiters)
+		advance(8 * time.Second)
+
+		before := len(f.received("acquire"))
+		advance(9 * time.Second)
+		polls := f.received("acquire")[before:]
+		polling := map[string]bool{}
+		for _, poll := range polls {
+			polling[poll.RequestID] = true
+		}
+		wantEqual(t, "waiters that have polled", len(polling), waiters)
+		wantEqual(t, "whether they poll at about their usual rate", len(polls) <= 4*waiters, true)
+	})
+}
+
 func TestAllCallsLeaveANodeWhoseDialsHang(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client(Config{}, "a", "b")

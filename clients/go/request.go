@@ -30,7 +30,8 @@ type request struct {
 	// name is the lock, job or group in the path, or "".
 	name string
 	// body returns the body of an attempt, and how long a node may hold it. It may be nil.
-	body func(isProbe bool) (body any, poll time.Duration)
+	// The attempt may take this share of its usual long poll. At 0, the node should respond soon.
+	body func(pollShare float64) (body any, poll time.Duration)
 	// matches recognizes a successful response. Any other comes from a different server.
 	// It is nil if that response has no content.
 	matches func(*response) bool

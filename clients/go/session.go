@@ -122,7 +122,7 @@ func (c *Client) awaitSession(ctx context.Context, ttl millis, metadata json.Raw
 		resp, err := c.transport.do(ctx, &request{
 			method:  http.MethodPost,
 			path:    "/v1/sessions",
-			body:    func(bool) (any, time.Duration) { return body, 0 },
+			body:    func(float64) (any, time.Duration) { return body, 0 },
 			matches: func(r *response) bool { return r.Session != "" },
 		})
 		if err == nil {

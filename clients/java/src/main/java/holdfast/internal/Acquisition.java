@@ -227,10 +227,7 @@ final class Acquisition {
       throws InterruptedException {
     String path = body.has("locks") ? "/v1/locks" : Names.lockPath(names.getFirst());
     Request request =
-        Request.post(
-                path + "/acquire",
-                isProbe ->
-                    attemptBody(requestId, isProbe ? Math.min(pollMs, PROBE_POLL_MS) : pollMs))
+        Request.post(path + "/acquire", share -> attemptBody(requestId, shorten(pollMs, share)))
             .priority(priority)
             .inCluster(session == null ? "" : session.cluster)
             .expecting(response -> response.text("requestId").equals(requestId));
@@ -250,6 +247,10 @@ final class Acquisition {
     } finally {
       mayExist |= call.isInDoubt() || call.hasSucceeded();
     }
+  }
+
+  private static long shorten(long pollMs, double share) {
+    return Math.min(pollMs, Math.max(PROBE_POLL_MS, Math.round(pollMs * share)));
   }
 
   private Json attemptBody(String requestId, long pollMs) {

@@ -76,6 +76,10 @@ final class Dialer {
     waiters.remove(waiter);
   }
 
+  int queueLength() {
+    return waiters.size();
+  }
+
   @Nullable Waiter first() {
     return waiters.isEmpty() ? null : waiters.iterator().next();
   }

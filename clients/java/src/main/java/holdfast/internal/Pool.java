@@ -87,6 +87,15 @@ final class Pool {
   }
 
   /**
+   * Returns the share of a long poll for which an attempt may occupy its connection. While there
+   * are fewer connections than waiters, each waiter then still polls at its usual rate. With whole
+   * polls, the last ones would get their turn only after losing their queue positions.
+   */
+  double pollShare() {
+    return (double) busy.size() / (busy.size() + dialerFor(Priority.ORDINARY).queueLength());
+  }
+
+  /**
    * Passes a new connection to the most urgent waiter. It has not proved itself, so it does not
    * replace the reserved one.
    */
