@@ -36,10 +36,16 @@ export function crashingLog(
   }
 }
 
-/** `stored` is called when a checkpoint, or the records of a snapshot, have become the durable state. */
-export function crashingState(store: StateStore, process: SimProcess, stored: () => void): StateStore {
+export interface StateEvents {
+  /** A checkpoint, or the records of a snapshot, have become the durable state. */
+  stored(): void
+  /** The node wants to verify a snapshot. The store does that once `proceed` is called. */
+  verifies(proceed: () => void): void
+}
+
+export function crashingState(store: StateStore, process: SimProcess, events: StateEvents): StateStore {
   const notifying = (done: (error: Error | null) => void) => (error: Error | null) => {
-    if (error === null) stored()
+    if (error === null) events.stored()
     done(error)
   }
   const writer = (made: CheckpointWriter): CheckpointWriter => ({
@@ -51,7 +57,7 @@ export function crashingState(store: StateStore, process: SimProcess, stored: ()
   const install = (made: StateInstall): StateInstall => ({
     generation: made.generation,
     put: withCrashPoint(process, (records, done) => made.put(records, done)),
-    finish: withCrashPoint(process, (checkpoint, done) => made.finish(checkpoint, done)),
+    finish: withCrashPoint(process, (checkpoint, done) => events.verifies(() => made.finish(checkpoint, done))),
     flip: withCrashPoint(process, (done) => made.flip(notifying(done))),
     discard: withCrashPoint(process, (done) => made.discard(done)),
   })

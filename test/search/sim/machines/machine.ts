@@ -1,6 +1,7 @@
 // One simulated machine: a disk that outlives its processes, a clock, and at most one process running a real node.
 import { asProcessEpoch } from '../../../../src/base/ids.ts'
 import type { Index, NodeId } from '../../../../src/base/ids.ts'
+import type { CompactionOptions } from '../../../../src/node/checkpoints/compaction.ts'
 import type { Failure, Report } from '../../../../src/node/host/host.ts'
 import { HoldfastNode } from '../../../../src/node/node.ts'
 import type { NodeDeps, NodeOptions } from '../../../../src/node/node.ts'
@@ -71,6 +72,10 @@ export class Machine {
   mayFailToWrite = false
   #isFull = false
   snapshotsInstalled = 0
+  /** The extra time that the verification of the next snapshot takes, as if the snapshot were large. */
+  nextSnapshotDelayMs = 0
+  /** The node reads these limits whenever it needs them, so a script can change them while the node runs. */
+  readonly compaction: CompactionOptions
   /** Free disk space. 0 counts as low. */
   freeBytes = 1e9
   /** The machine's free memory, and the amount available to the lock table. */
@@ -87,6 +92,7 @@ export class Machine {
   constructor(deps: MachineDeps) {
     this.id = deps.setup.self
     this.flags = deps.setup
+    this.compaction = { ...deps.setup.compaction }
     this.clock = deps.clock
     this.faults = deps.faults
     this.#deps = deps
@@ -168,6 +174,12 @@ export class Machine {
     this.#deps.events.stateStored(this)
   }
 
+  #delaySnapshot(process: SimProcess, proceed: () => void): void {
+    if (this.nextSnapshotDelayMs === 0) return proceed()
+    this.#deps.timeline.after(this.nextSnapshotDelayMs, () => process.arrive(proceed))
+    this.nextSnapshotDelayMs = 0
+  }
+
   /** Starts the node as src/start.ts does: a damaged state is discarded, and any other damage ends the process. */
   #boot(process: SimProcess, isResumed: boolean): void {
     const { timeline, network, events, peerVersions } = this.#deps
@@ -181,9 +193,14 @@ export class Machine {
         releaseInfo: peerVersions.next(this, log.version),
         finalizeAfterMs,
         ...this.flags,
+        compaction: this.compaction,
       }
       let state = this.#openState()
-      const opened = (): StateStore => crashingState(state, process, () => this.#stateStored())
+      const opened = (): StateStore =>
+        crashingState(state, process, {
+          stored: () => this.#stateStored(),
+          verifies: (proceed) => this.#delaySnapshot(process, proceed),
+        })
       const deps: NodeDeps = {
         host: process,
         wire: network.wireOf(this.id, process, this.address),

@@ -133,7 +133,7 @@ export class World {
   onChange: (machine: Machine) => void = () => {}
   /** Called for every entry when the first member has applied it. */
   onEntry: (entry: Entry) => void = () => {}
-  onReport: (report: Report) => void = () => {}
+  onReport: (report: Report, machine: Machine) => void = () => {}
   /** Called in a run without checks, when an uncaught error ends the process of a node. */
   onUncaughtError: (node: NodeId, error: Error) => void = () => {}
   #latestLeaderTerm = 0
@@ -487,7 +487,7 @@ export class World {
 
   #report(machine: Machine, report: Report): void {
     const { message, details } = report
-    this.onReport(report)
+    this.onReport(report, machine)
     if (message.includes('is already a member with a different disk')) this.operator.waitsWithNewDisk(machine)
     this.rareEvents.reported(report, machine.node?.replica?.pendingCommands ?? 0)
     if (message === 'installed a snapshot') {
