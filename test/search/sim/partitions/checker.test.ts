@@ -22,7 +22,7 @@ import {
 } from './checker.ts'
 import type { Judgment } from './checker.ts'
 import { holdsOf } from './history.ts'
-import type { Call, History, Partition, Probe, Read, Request } from './history.ts'
+import type { Call, History, Partition, Probe, Read, Removal, Request, ViewComparison } from './history.ts'
 import { shortPollMs, waitMaxMs } from './schedule.ts'
 
 type When = readonly [sentAt: number, repliedAt: number]
@@ -119,6 +119,8 @@ function judgmentsOf(events: readonly (Call | Read)[], rest: Partial<History> = 
     reads,
     partitions: [],
     probes: [],
+    removals: [],
+    comparisons: [],
     silences: [],
     hasStalledSnapshot: false,
     healedAt: Infinity,
@@ -361,4 +363,34 @@ t.test('S8 a lock is not reserved for a session that knows its queue position', 
   t.same(violated([queued, reserved]), ['sessions'])
   t.same(violated([stillWaiting('x', 1, [0, 10]), reserved]), [], 'the request has no session')
   t.same(violated([queued, unanswered('y', 0, 'y-1'), reserved]), [], 'another request has had no response')
+})
+
+t.test('S9 a holder must not leave a view while it counts on its lock', async (t) => {
+  const removed = (at: number, cause: Removal['cause']) => ({ removals: [{ lock: 'a', token: 1, at, cause }] })
+  const grant = granted('x', 1, [0, 10], 100)
+  t.same(violated([grant], removed(99, 'expired')), ['removals'])
+  t.same(violated([grant], removed(99, 'reset')), ['removals'])
+  t.same(violated([grant], removed(5, 'expired')), ['removals'], 'the response to the holder was still under way')
+  t.same(violated([grant], removed(100, 'expired')), [])
+  t.same(violated([grant, released('x', 1, [40, 60])], removed(50, 'released')), [])
+  t.same(violated([grant, released('x', 1, [60, 70])], removed(50, 'reset')), ['removals'], 'the release came later')
+
+  const retried = [unanswered('x', 0, 'x-1'), grant]
+  t.same(violated(retried, removed(50, 'unclaimed')), [], 'the retry has claimed the grant')
+  t.same(violated(retried, removed(50, 'expired')), ['removals'])
+  t.same(violated([grant], removed(50, 'unclaimed')), ['removals'], 'no response was lost')
+})
+
+t.test('a view must be synced and show the holders that reads show', async (t) => {
+  const first = { lock: 'a', token: 1 }
+  const second = { lock: 'b', token: 2 }
+  const compared = (change: Partial<ViewComparison>) =>
+    violated([], {
+      comparisons: [{ at: 0, isSynced: true, viewed: [first, second], read: [second, first], ...change }],
+    })
+  t.same(compared({}), [])
+  t.same(compared({ isSynced: false }), ['views'])
+  t.same(compared({ viewed: [first] }), ['views'])
+  t.same(compared({ read: [first] }), ['views'])
+  t.same(compared({ viewed: [first, { lock: 'b', token: 3 }] }), ['views'])
 })

@@ -1,17 +1,20 @@
 // The properties that a user can rely on, each judged from the clients' calls alone. docs/concepts/guarantees.md has their
 // exact conditions. A check yields one result for each case: a part of the history that could have violated the property.
 import {
+  givesUp,
   grantsOf,
   hasSucceeded,
+  holdersInWords,
   holdsOf,
   includes,
+  isViewCurrent,
   queuedSequenceOf,
   resultOf,
   sessionOf,
   showsLease,
   showsSessionEnd,
 } from './history.ts'
-import type { Call, Grant, History, Hold, Probe, Read } from './history.ts'
+import type { Call, Grant, History, Hold, Probe, Read, Removal } from './history.ts'
 import { shortPollMs, ttlMs, waitMaxMs } from './schedule.ts'
 import { timeInWords } from './words.ts'
 
@@ -75,6 +78,8 @@ export const properties = {
     checks: [unexpiredLeases],
   },
   retries: { statement: 'A retried request takes effect once (S4).', checks: [repeatedGrants, repeatedOpenings] },
+  removals: { statement: 'A holder that has left a view no longer counts on its lock (S9).', checks: [earlyRemovals] },
+  views: { statement: "Without faults, a view catches up with the cluster's holders.", checks: [outdatedViews] },
 } as const satisfies Record<string, Property>
 
 export type PropertyName = keyof typeof properties
@@ -395,6 +400,33 @@ function* repeatedOpenings({ calls }: Evidence): Cases {
     yield sessionOf(first) === sessionOf(retry)
       ? upheld
       : `Client ${first.client} opened session ${sessionOf(first)}. At ${timeInWords(retry.tracked.repliedAt)}, the same request opened ${sessionOf(retry)}.`
+  }
+}
+
+// ---- views
+
+/** A holder that has given its lock up proves nothing, so the cases are the removals of the others. */
+function* earlyRemovals({ removals, grants, holds, calls }: Evidence): Cases {
+  for (const removal of removals) {
+    const grant = grants.find(({ lock, token }) => lock === removal.lock && token === removal.token)
+    if (grant === undefined || mayHaveBeenUnclaimed(removal, grant, calls)) continue
+    if (calls.some((call) => givesUp(call, grant) && call.tracked.sentAt <= removal.at)) continue
+    const hold = holds.find((each) => each.grant.token === grant.token && each.until > removal.at)
+    yield hold === undefined ? upheld : `${holdInWords(hold)}. The view removed it at ${timeInWords(removal.at)}.`
+  }
+}
+
+/** A grant whose response is lost leaves the view without having expired, and returns if a retry claims it (S8). */
+function mayHaveBeenUnclaimed({ cause }: Removal, { requestId }: Grant, calls: readonly Call[]): boolean {
+  if (cause !== 'unclaimed' && cause !== 'reset') return false
+  return calls.some((call) => call.kind === 'acquire' && call.requestId === requestId && resultOf(call) === null)
+}
+
+function* outdatedViews({ comparisons }: Evidence): Cases {
+  for (const comparison of comparisons) {
+    const { at, isSynced, viewed, read } = comparison
+    const view = `the ${isSynced ? 'synced' : 'stale'} view still showed ${holdersInWords(viewed)}`
+    yield isViewCurrent(comparison) ? upheld : `At ${timeInWords(at)}, ${view}. Reads showed ${holdersInWords(read)}.`
   }
 }
 

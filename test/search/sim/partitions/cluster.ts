@@ -3,15 +3,21 @@
 import type { NodeId } from '../../../../src/base/ids.ts'
 import { precondition } from '../../../support/harness-error.ts'
 import { Client } from './client.ts'
-import type { History, Period } from './history.ts'
+import type { History, Period, ViewComparison } from './history.ts'
 import { Network } from './network.ts'
 import { Nodes } from './nodes.ts'
 import { Probes } from './probes.ts'
 import { Recorder } from './recorder.ts'
 import { clientNames } from './schedule.ts'
 import type { ClientName, NodeSelector, Schedule } from './schedule.ts'
+import { Viewer } from './viewer.ts'
 
 export const usualTickMs = 10
+
+const eagerCompaction = { entries: 2, tailBytes: 0 }
+const longTail = { tailBytes: 1_000_000 }
+/** A leader with a quorum needs less time than this for three checkpoints, even on a slow disk. */
+const trimMaxMs = 600
 
 export class Cluster {
   readonly recorder: Recorder
@@ -19,8 +25,10 @@ export class Cluster {
   readonly nodes: Nodes
   readonly clients: readonly Client[]
   readonly probes: Probes
+  readonly viewer: Viewer
   readonly silences: Period[] = []
-  /** While this is true, only the probes act. */
+  readonly comparisons: ViewComparison[] = []
+  /** While this is true, only the probes and the viewer act. */
   areClientsSilent = false
   #healedAt = Infinity
   /** Called after every tick. */
@@ -31,6 +39,7 @@ export class Cluster {
     this.network = new Network(this.recorder)
     this.nodes = new Nodes(this.recorder.script.world)
     this.probes = new Probes(this.recorder)
+    this.viewer = new Viewer(this.recorder, schedule)
     this.clients = clientNames.map((name, position) => {
       const usesSessions = schedule.withSession.includes(name)
       const node = this.select(position)
@@ -46,6 +55,8 @@ export class Cluster {
       now,
       partitions: this.network.partitions,
       probes: this.probes.started,
+      removals: this.viewer.removals,
+      comparisons: this.comparisons,
       silences: this.silences,
       hasStalledSnapshot: this.nodes.hasStalledSnapshot,
       healedAt: this.#healedAt,
@@ -60,9 +71,14 @@ export class Cluster {
 
   /** Picks one of the candidates. `leader` is the winner of the last election, even if it has stepped down since. */
   select(selector: NodeSelector, candidates = this.recorder.nodes): NodeId {
-    const { elections } = this.nodes
+    const { elections, campaigns, snapshots } = this.nodes
     const leader = elections.at(-1)?.node
-    const byRole = { leader, formerLeader: elections.findLast(({ node }) => node !== leader)?.node ?? leader }
+    const byRole = {
+      leader,
+      formerLeader: elections.findLast(({ node }) => node !== leader)?.node ?? leader,
+      candidate: campaigns.at(-1)?.node,
+      snapshotReceiver: snapshots.at(-1)?.node,
+    }
     const wanted = typeof selector === 'number' ? candidates[selector % candidates.length] : byRole[selector]
     const node = candidates.find((candidate) => candidate === wanted) ?? candidates[0]
     precondition(node !== undefined, 'there is a node to select')
@@ -82,16 +98,29 @@ export class Cluster {
   }
 
   /** Lets `ms` pass, or less if `isDone` returns true after a tick. Returns whether it did. */
-  pass(ms: number, isDone: () => boolean = () => false, { tickMs = usualTickMs } = {}): boolean {
+  async pass(ms: number, isDone: () => boolean = () => false, { tickMs = usualTickMs } = {}): Promise<boolean> {
     for (let leftMs = ms; leftMs > 0 && !isDone(); leftMs -= tickMs) {
       this.recorder.advance(Math.min(tickMs, leftMs))
       this.network.flap()
-      this.nodes.observeTransfers()
+      this.nodes.observe()
       if (!this.areClientsSilent) for (const client of this.clients) client.act()
       this.probes.act()
+      if (this.viewer.isDue) await this.viewer.act()
       this.onTick()
     }
     return isDone()
+  }
+
+  /** Fills the leader's log until it has trimmed entries that these nodes lack. The other nodes trim nothing meanwhile. */
+  async trimLogPast(laggards: readonly NodeId[], leader: NodeId): Promise<void> {
+    const { recorder, nodes } = this
+    const isTrimmed = () => laggards.every((node) => nodes.needsSnapshot(node, { from: leader }))
+    for (const node of recorder.nodes) recorder.setCompaction(node, node === leader ? eagerCompaction : longTail)
+    for (let passedMs = 0; passedMs < trimMaxMs && !isTrimmed(); passedMs += usualTickMs) {
+      recorder.appendEntry(leader)
+      await this.pass(usualTickMs)
+    }
+    for (const node of recorder.nodes) recorder.setCompaction(node, recorder.script.world.scenario.compaction)
   }
 
   /** Ends all cuts, also those between the clients and the nodes. */

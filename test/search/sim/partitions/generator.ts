@@ -44,6 +44,12 @@ const read: fc.Arbitrary<Step> = fc.record({ kind: fc.constant('read'), lock, at
 
 const readEverywhere: fc.Arbitrary<Step> = fc.record({ kind: fc.constant('readEverywhere'), lock })
 
+/** A former leader or the receiver of a snapshot is likely to lag behind the view, or to have lost the events since its cursor. */
+const moveView: fc.Arbitrary<Step> = fc.record({
+  kind: fc.constant('moveView'),
+  at: weighted<NodeSelector>([4, node], [1, fc.constant('snapshotReceiver')]),
+})
+
 const repeat: fc.Arbitrary<Step> = fc.record({
   kind: fc.constant('repeat'),
   // The calls that create something can do the most harm if they take effect twice.
@@ -62,6 +68,7 @@ const call = weighted(
   [5, clientStep('release')],
   [4, repeat],
   [3, clientStep('retry')],
+  [3, moveView],
   [2, clientStep('hangUp')],
   [1, clientStep('renew')],
   [1, clientStep('giveUp')],
@@ -220,14 +227,88 @@ const movingPartition = listOf(
   4,
 ).map((splits) => splits.flat())
 
-const episode = concat(
-  listOf(acquire, 2, 5),
-  pause(20, 100),
-  maybe(deliverHeld),
-  burst,
-  weighted([4, steadyPartition], [1, movingPartition]),
-  healing,
+/** A crash makes all followers campaign at once. After a cut, they wait for their election timeouts. */
+const leaderLoss = fc.constantFrom<Step[]>(
+  [{ kind: 'crash', at: 'leader', isPowerLoss: false }, { kind: 'pass', ms: 4 }, { kind: 'restart' }],
+  [{ kind: 'isolate', at: 'leader' }],
 )
+
+/**
+ * A candidate gets too few votes, while those of earlier terms may arrive. The other requests or votes are lost when the
+ * network heals. Often only the same candidate can then campaign again.
+ */
+const undecidedElection = concat(
+  fc.constant([{ kind: 'awaitCampaign', ms: 2000 }]),
+  maybe(deliverHeld),
+  fc.tuple(
+    fc.record({
+      kind: fc.constant('stallCampaign'),
+      blocks: fc.constantFrom('requests', 'votes', 'both'),
+      supporter: weighted<number | null>([4, index], [1, fc.constant(null)]),
+    }),
+  ),
+  pause(40, 120),
+  weighted<Step[]>([4, burst], [1, fc.tuple(crash, restart)]),
+  fc.constant([{ kind: 'heal', isReset: true }]),
+  maybe(fc.constant({ kind: 'centerOn', at: 'candidate' })),
+)
+
+/** Votes and terms pile up without a leader. The winner of the election that follows gets calls. */
+const undecidedElections = concat(
+  instant,
+  leaderLoss,
+  listOf(undecidedElection, 2, 4).map((elections) => elections.flat()),
+  election,
+  rivalry,
+  spreadOver(300),
+)
+
+/** The sender of a snapshot is split off alone. Sometimes the rest of the snapshot waits in a cut until the healing. */
+const senderInMinority = concat(
+  maybe(fc.constant({ kind: 'cutOneWay', from: 'leader', to: 'snapshotReceiver' })),
+  pause(40, 120),
+  partition.map((step) => [{ ...step, shape: 'leaderInMinority', variant: 0 }]),
+  fc.constantFrom(1400, 3600).chain(during),
+)
+
+/**
+ * A node needs a snapshot, and moves on before it has all of it or has loaded it. It votes in a later term, and may get the
+ * entries from the next leader's longer log or from late appends. If it is cut off again, it asks for pre-votes.
+ */
+const lateSnapshot = concat(
+  partition.map((step) => [{ ...step, shape: 'leaderInMajority' }]),
+  burst,
+  fc.constant([{ kind: 'probeMajority' }]),
+  fc.constantFrom(0, 400, 1400, 1400, 1400).map((loadMs) => [{ kind: 'trimLog', loadMs }]),
+  fc.constant([
+    { kind: 'heal', isReset: true },
+    { kind: 'awaitSnapshot', ms: 1100 },
+  ]),
+  maybe(fc.constant({ kind: 'moveView', at: 'snapshotReceiver' })),
+  weighted<Step[]>(
+    [3, senderInMinority],
+    [2, concat(pause(40, 120), leaderLoss, during(1400))],
+    [1, concat(pause(120), maybe(deliverHeld), steadyPartition)],
+  ),
+)
+
+/** Only among five voters can a candidate get another node's vote and still lose, so they have more undecided elections. */
+function episode(members: Schedule['members']): fc.Arbitrary<Step[]> {
+  return concat(
+    listOf(acquire, 2, 5),
+    pause(20, 100),
+    maybe(fc.constant({ kind: 'compareView' })),
+    maybe(deliverHeld),
+    burst,
+    weighted(
+      [12, steadyPartition],
+      [3, movingPartition],
+      [3, lateSnapshot],
+      [members === 5 ? 6 : 1, undecidedElections],
+    ),
+    healing,
+  )
+}
 
 /** Most interludes restart the nodes that they have crashed, so that the next episode has a quorum to lose. */
 const interlude = concat(
@@ -251,17 +332,20 @@ const abandonedQueue = concat(
   fallingSilent,
 )
 
-/** An episode, and the independent steps that follow it. */
-const round = concat(episode, weighted([4, fc.constant([])], [4, interlude], [1, abandonedQueue]))
+function schedulesOn(members: Schedule['members']): fc.Arbitrary<Schedule> {
+  // A round is an episode, and the independent steps that follow it.
+  const round = concat(episode(members), weighted([4, fc.constant([])], [4, interlude], [1, abandonedQueue]))
+  return fc.record({
+    members: fc.constant(members),
+    seed: fc.nat(9999),
+    conditions: fc.subarray(Object.keys(conditions) as Condition[], { maxLength: 4 }),
+    // Leases end in the same log entry mostly if they are sessions, which renew together and have several requests.
+    withSession: fc.oneof(fc.constant(clientNames), fc.subarray([...clientNames])),
+    steps: listOf(round, 2, 3).map((rounds) => rounds.flat().filter((step) => step.kind !== 'pass' || step.ms > 0)),
+  })
+}
 
-const drawnSchedules: fc.Arbitrary<Schedule> = fc.record({
-  members: weighted([3, fc.constant(3)], [2, fc.constant(5)]),
-  seed: fc.nat(9999),
-  conditions: fc.subarray(Object.keys(conditions) as Condition[], { maxLength: 4 }),
-  // Leases end in the same log entry mostly if they are sessions, which renew together and have several requests.
-  withSession: fc.oneof(fc.constant(clientNames), fc.subarray([...clientNames])),
-  steps: listOf(round, 2, 3).map((rounds) => rounds.flat().filter((step) => step.kind !== 'pass' || step.ms > 0)),
-})
+const drawnSchedules = weighted([3, schedulesOn(3)], [2, schedulesOn(5)])
 
 /** fast-check's bias toward small and extreme values would only skew the weights above. */
 export const schedules: fc.Arbitrary<Schedule> = new ShrinkingSchedules(fc.noBias(drawnSchedules))

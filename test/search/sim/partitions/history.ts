@@ -1,8 +1,9 @@
-// The history of a schedule, as an outside observer sees it: the clients' calls, their responses and times, and when the
-// network was partitioned. Of the nodes' state, it has only `hasStalledSnapshot`.
+// The history of a schedule, as an outside observer sees it: the clients' calls, their responses and times, what a view
+// showed, and when the network was partitioned. Of the nodes' state, it has only `hasStalledSnapshot`.
 //
 // A client relies on a lock from a response that grants or renews it, until the guaranteed time has passed or it gives the
 // lock up. This file derives those periods, and checker.ts judges them.
+import type { EndedBy } from '../../../../src/base/enums.ts'
 import type { NodeId, Sequence, SessionId, Token } from '../../../../src/base/ids.ts'
 import type { FinalResult } from '../../../../src/node/commands/submission.ts'
 import type { TrackedCall, TrackedRead } from '../world/script.ts'
@@ -65,11 +66,34 @@ export interface Probe {
   readonly of: 'majority' | 'recovery'
 }
 
+/** A holder, as a view or a read shows it. */
+export interface Holding {
+  readonly lock: string
+  readonly token: number
+}
+
+/** A holder has left the view. */
+export interface Removal extends Holding {
+  readonly at: number
+  /** How the grant ended according to its event, or `reset` if the state after a reset lacked the holder. */
+  readonly cause: EndedBy | 'reset'
+}
+
+/** The view beside linearizable reads of all locks, once they were equal or the view's time to catch up had passed. */
+export interface ViewComparison {
+  readonly at: number
+  readonly isSynced: boolean
+  readonly viewed: readonly Holding[]
+  readonly read: readonly Holding[]
+}
+
 export interface History {
   readonly calls: readonly Call[]
   readonly reads: readonly Read[]
   readonly partitions: readonly Partition[]
   readonly probes: readonly Probe[]
+  readonly removals: readonly Removal[]
+  readonly comparisons: readonly ViewComparison[]
   /** The periods in which a quorum had one leader, and no client sent anything but reads. */
   readonly silences: readonly Period[]
   /** Whether the transfer of a snapshot has stalled, which delays a node's recovery. */
@@ -149,7 +173,7 @@ export function holdsOf(calls: readonly Call[], reads: readonly Read[] = []): re
   })
 }
 
-function givesUp(call: Call, { token, session }: Grant): boolean {
+export function givesUp(call: Call, { token, session }: Grant): boolean {
   return (call.kind === 'release' && call.token === token) || (call.kind === 'closeSession' && call.session === session)
 }
 
@@ -203,6 +227,15 @@ export function showsLease(call: Call): boolean {
 
 export function hasSucceeded({ tracked: { token } }: Read): boolean {
   return token !== 'waiting' && token !== 'failed'
+}
+
+export function isViewCurrent({ isSynced, viewed, read }: ViewComparison): boolean {
+  return isSynced && holdersInWords(viewed) === holdersInWords(read)
+}
+
+export function holdersInWords(holders: readonly Holding[]): string {
+  const each = holders.map(({ lock, token }) => `token ${token} of lock ${lock}`)
+  return each.length === 0 ? 'no holder' : each.toSorted().join(', ')
 }
 
 export function includes({ from, until }: Period, time: number): boolean {

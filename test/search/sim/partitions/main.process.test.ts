@@ -43,7 +43,7 @@ t.test('--minutes ends the search with a result', async (t) => {
 })
 
 t.test('a property without a case is skipped, and so are the internal checks under --clients-only', async (t) => {
-  const { status, lines } = partitions('--runs 1 --clients-only')
+  const { status, lines } = partitions('--runs 1 --seed 2 --clients-only')
   t.equal(status, 0)
   t.match(lines.join('\n'), /^ok \d+ - A lease that is not renewed ends .* # SKIP no schedule had a case for it$/m)
   t.match(lines.join('\n'), /^ok \d+ - The simulator's internal checks .* # SKIP --clients-only turns them off$/m)

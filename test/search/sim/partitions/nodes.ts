@@ -1,6 +1,8 @@
-// Looks into the nodes of a schedule, for the steps that aim at a leader or a snapshot, and for the table of situations.
+// Looks into the nodes of a schedule, for the steps that aim at an election or a snapshot, and for the table of situations.
 // Of all this, the properties take only `hasStalledSnapshot`, which extends their time bounds.
 import type { NodeId } from '../../../../src/base/ids.ts'
+import type { Report } from '../../../../src/node/host/host.ts'
+import type { RaftState } from '../../../../src/raft/state.ts'
 import type { World } from '../world/world.ts'
 
 /** The small snapshots of a schedule take a few round trips, so a transfer that lasts this long has stalled. */
@@ -11,21 +13,34 @@ export interface NodeEvent {
   readonly at: number
 }
 
+export interface ElectionEvent extends NodeEvent {
+  readonly term: number
+}
+
+/** How a node has moved on between the offer of a snapshot and the end of its loading. */
+export type SnapshotDelay = 'laterTerm' | 'caughtUp'
+
 export class Nodes {
   /** The winners of the elections so far. */
-  readonly elections: NodeEvent[] = []
+  readonly elections: ElectionEvent[] = []
+  /** The candidates so far, except those whose campaign began and ended within one tick. */
+  readonly campaigns: ElectionEvent[] = []
   /** A node has one event when it begins to receive a snapshot, and another when it has installed it. */
   readonly snapshots: NodeEvent[] = []
+  readonly snapshotDelays = new Set<SnapshotDelay>()
   /** The errors that have ended a node's process. With the internal checks, such an error ends the run instead. */
   readonly uncaughtErrors: (NodeEvent & { readonly error: Error })[] = []
   readonly #world: World
+  /** The term in which each node has accepted its last offer of a snapshot. */
+  readonly #offerTerms = new Map<NodeId, number>()
   /** The last time at which no node was sending a snapshot. */
   #noTransferAt = 0
   #hasStalledSnapshot = false
 
   constructor(world: World) {
     this.#world = world
-    world.onNewLeader = ({ id }) => this.elections.push({ node: id, at: world.timeline.now })
+    world.onNewLeader = ({ id }) => this.elections.push({ node: id, at: world.timeline.now, term: this.#termOf(id) })
+    world.onReport = (report, { id }) => this.#observeSnapshot(id, report)
     world.onSnapshot = ({ id }) => this.snapshots.push({ node: id, at: world.timeline.now })
     world.onUncaughtError = (node, error) => this.uncaughtErrors.push({ node, at: world.timeline.now, error })
   }
@@ -60,8 +75,35 @@ export class Nodes {
     return this.#hasStalledSnapshot
   }
 
+  /** Whether one node has trimmed entries that the other lacks. */
+  needsSnapshot(node: NodeId, { from }: { from: NodeId }): boolean {
+    return (this.#raftOf(from)?.log.start.index ?? 0) > (this.#raftOf(node)?.log.lastIndex ?? 0)
+  }
+
   /** Must be called after every tick. */
-  observeTransfers(): void {
+  observe(): void {
+    this.#observeCampaigns()
+    this.#observeTransfers()
+  }
+
+  #observeCampaigns(): void {
+    for (const { id } of this.#world.machines) {
+      if (this.#raftOf(id)?.role.kind !== 'candidate') continue
+      const term = this.#termOf(id)
+      if (!this.campaigns.some((known) => known.node === id && known.term === term))
+        this.campaigns.push({ node: id, at: this.#world.timeline.now, term })
+    }
+  }
+
+  #observeSnapshot(node: NodeId, { message, details }: Report): void {
+    if (message.startsWith('receiving a snapshot')) this.#offerTerms.set(node, this.#termOf(node))
+    const isIgnored = details?.['why'] === 'it is not needed any more'
+    if (!isIgnored && message !== 'installed a snapshot') return
+    if (isIgnored) this.snapshotDelays.add('caughtUp')
+    if (this.#termOf(node) !== this.#offerTerms.get(node)) this.snapshotDelays.add('laterTerm')
+  }
+
+  #observeTransfers(): void {
     const { machines, timeline } = this.#world
     const isSending = machines.some(({ node }) => {
       const sender = node?.replica?.compaction.sender
@@ -69,5 +111,13 @@ export class Nodes {
     })
     if (!isSending) this.#noTransferAt = timeline.now
     if (timeline.now - this.#noTransferAt >= stalledTransferMs) this.#hasStalledSnapshot = true
+  }
+
+  #termOf(node: NodeId): number {
+    return this.#raftOf(node)?.currentTerm ?? 0
+  }
+
+  #raftOf(node: NodeId): RaftState | undefined {
+    return this.#world.machine(node).node?.replica?.core.raft
   }
 }

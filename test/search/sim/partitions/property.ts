@@ -1,6 +1,5 @@
 // The central property of a lock store, as a fast-check property under tap: whatever the network partitions, crashes and
 // pauses, the properties of checker.ts and the simulator's internal checks hold. This file runs it and prints the result.
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Test } from 'tap'
 import { checkProperty, fc, shrinking } from '../../../support/fast-check.ts'
 import { propertyNames } from './checker.ts'
@@ -16,7 +15,7 @@ import { listInWords } from './words.ts'
 
 /** The run of `npm test`, which takes about 20 CPU seconds. */
 export const fixedSeed = 1
-export const defaultRuns = 120
+export const defaultRuns = 90
 
 const missedMutantAdvice =
   'These schedules did not find the planted bug. They run the nodes without HTTP, client libraries or membership changes. ' +
@@ -89,21 +88,22 @@ class Search {
   }
 
   async #check(schedule: Schedule): Promise<void> {
-    // A schedule runs synchronously. Output and signals get their turn between two schedules.
-    await nextTurn()
     this.#showProgress(schedule)
-    const run = this.#failedRun === null ? this.#failureOfDrawn(schedule) : this.#failureLike(this.#failedRun, schedule)
+    const run =
+      this.#failedRun === null
+        ? await this.#failureOfDrawn(schedule)
+        : await this.#failureLike(this.#failedRun, schedule)
     if (run === null) return
     this.#failedRun = run
     throw new ScheduleFailed()
   }
 
   /** Runs a schedule that counts toward the verdicts. Returns its run if it fails. */
-  #failureOfDrawn(schedule: Schedule): Run | null {
+  async #failureOfDrawn(schedule: Schedule): Promise<Run | null> {
     const { limitMs = Infinity } = this.#options
     const isOver = this.#coverage.schedules > 0 && performance.now() - this.#startedAt >= limitMs
     if (isOver) throw new fc.PreconditionFailure(true)
-    const run = runSchedule(schedule, this.#criteria)
+    const run = await runSchedule(schedule, this.#criteria)
     this.#verdicts.add(run)
     if (!hasFailed(run)) {
       this.#coverage.add(schedule, run.situations)
@@ -117,9 +117,9 @@ class Search {
    * A simpler schedule counts only if it fails in the same way, so that the story belongs to the verdict. A failure during
    * the steps must stay there, where every client and call is told.
    */
-  #failureLike(failedRun: Run, schedule: Schedule): Run | null {
+  async #failureLike(failedRun: Run, schedule: Schedule): Promise<Run | null> {
     const property = firstViolated(failedRun)?.property
-    const run = runSchedule(schedule, {
+    const run = await runSchedule(schedule, {
       ...this.#criteria,
       properties: property === undefined ? [] : [property],
       skipsRecovery: failedRun.recovery.length === 0,

@@ -1,9 +1,11 @@
 // Carries out everything that a schedule does to its simulated cluster, and records it twice: as a history for the checker,
 // and as lines of TypeScript that repeat the run in a scripted test.
 import { unreachable } from '../../../../src/base/assert.ts'
-import { asLockName, asRequestId } from '../../../../src/base/ids.ts'
+import { asLockName, asRequestId, asToken } from '../../../../src/base/ids.ts'
 import type { NodeId } from '../../../../src/base/ids.ts'
 import type { Command } from '../../../../src/lockfsm/state/command.ts'
+import type { CompactionOptions } from '../../../../src/node/checkpoints/compaction.ts'
+import type { CallOptions, Exchange } from '../machines/frontend.ts'
 import type { HeldFrame } from '../machines/link.ts'
 import type { Scenario } from '../scenario/parameters.ts'
 import { Script } from '../world/script.ts'
@@ -20,6 +22,7 @@ export class Recorder {
   readonly #lines: string[] = []
   /** The time that has passed since the last line. */
   #unprintedMs = 0
+  #streamCount = 0
   readonly #connections = new Map<Call, { readonly variable: string; readonly tracked: TrackedCall }>()
 
   constructor({ members, seed, conditions: names }: Schedule, { isClientsOnly }: { isClientsOnly: boolean }) {
@@ -88,6 +91,25 @@ export class Recorder {
     this.script.world.machine(node).process?.resume()
   }
 
+  // ---- logs and snapshots
+
+  setCompaction(node: NodeId, limits: Partial<CompactionOptions>): void {
+    this.#print(`Object.assign(${node}.compaction, ${JSON.stringify(limits)})`)
+    Object.assign(this.script.world.machine(node).compaction, limits)
+  }
+
+  delayNextSnapshot(node: NodeId, ms: number): void {
+    this.#print(`${node}.nextSnapshotDelayMs = ${ms}`)
+    this.script.world.machine(node).nextSnapshotDelayMs = ms
+  }
+
+  /** Sends a command that changes nothing, and that is no part of the history. */
+  appendEntry(node: NodeId): void {
+    const command: Command = { kind: 'release', lock: asLockName('filler'), token: asToken(2 ** 40), session: null }
+    this.#print(`script.send(${node}, ${sourceOf(command)})`)
+    this.script.send(this.script.world.machine(node), command)
+  }
+
   // ---- calls
 
   read(node: NodeId, lock: string, purpose: Pick<Read, 'follows' | 'isProbe'> = {}): Read {
@@ -96,6 +118,25 @@ export class Recorder {
     const read = { lock, node, tracked, ...purpose }
     this.reads.push(read)
     return read
+  }
+
+  /** Requests a stream of events. The script needs it too, because a listener makes its node poll for commits. */
+  listen(node: NodeId, query: Readonly<Record<string, string>>, options: CallOptions<'listen'>): Exchange {
+    const variable = `stream${++this.#streamCount}`
+    const request = { operation: 'listen', query } as const
+    const sink = '{ isFull: false, whenDrained() {}, send() {}, end() {} }'
+    const call = `script.world.frontend.call(${node}.id, ${JSON.stringify(request)}, { openStream: () => (${sink}) })`
+    this.#print(`const ${variable} = ${call}`)
+    const exchange = this.script.world.frontend.call(node, request, options)
+    let isOpen = true
+    return {
+      hangUp: () => {
+        if (!isOpen) return
+        isOpen = false
+        this.#print(`${variable}.hangUp()`)
+        exchange.hangUp()
+      },
+    }
   }
 
   send(client: string, node: NodeId, request: Request & Pick<Call, 'isRetry'>): Call {

@@ -6,7 +6,7 @@ import { asLockName, asRequestId, asSessionId, asToken } from '../../../../src/b
 import { fc } from '../../../support/fast-check.ts'
 import { Script } from '../world/script.ts'
 import { schedules } from './generator.ts'
-import { grantsOf, holdsOf } from './history.ts'
+import { grantsOf, holdsOf, includes } from './history.ts'
 import { Nodes } from './nodes.ts'
 import { allCriteria, hasFailed, runSchedule } from './run.ts'
 import { waitMaxMs } from './schedule.ts'
@@ -37,7 +37,7 @@ t.test('a holder that is confined to the minority loses its locks to a client of
       { kind: 'probeMajority' },
     ],
   }
-  const run = runSchedule(schedule)
+  const run = await runSchedule(schedule)
   const { situations, cluster } = run
   t.notOk(hasFailed(run))
   const { calls, partitions, probes } = cluster.history
@@ -53,6 +53,7 @@ t.test('a holder that is confined to the minority loses its locks to a client of
   t.equal(probes.filter(({ of }) => of === 'majority').length, 3)
   t.same([...situations].toSorted(), [
     'bothLeadersCalled',
+    'expiryInView',
     'handover',
     'handoverInPartition',
     'leaderInMinority',
@@ -64,10 +65,39 @@ t.test('a holder that is confined to the minority loses its locks to a client of
   ])
 })
 
+t.test('S9 a view that lags can remove a holder whose first response was lost, and then lists it again', async (t) => {
+  const run = await runSchedule(
+    {
+      members: 3,
+      seed: 1,
+      conditions: [],
+      withSession: [],
+      steps: [
+        { kind: 'moveView', at: 1 },
+        { kind: 'pass', ms: 300 },
+        { kind: 'cutOneWay', from: 'leader', to: 1 },
+        { kind: 'acquire', client: 'x', lock: 'a', at: 'leader', waitMs: waitMaxMs, polls: true, holdMs: null },
+        { kind: 'pass', ms: 2 },
+        { kind: 'hangUp', client: 'x', lock: 'a', at: 0 },
+        { kind: 'pass', ms: 200 },
+        { kind: 'heal', isReset: false },
+        { kind: 'pass', ms: 200 },
+      ],
+    },
+    { ...allCriteria, skipsRecovery: true },
+  )
+  const { history, viewer } = run.cluster
+  const [hold] = holdsOf(history.calls)
+  t.notOk(hasFailed(run))
+  t.match(history.removals, [{ lock: 'a', token: hold?.grant.token, cause: 'unclaimed' }])
+  t.ok(hold !== undefined && history.removals.every(({ at }) => includes(hold, at)), 'the holder had the lock by then')
+  t.match(viewer.holders, [{ lock: 'a', token: hold?.grant.token }])
+})
+
 t.test('the internal checks only observe, so a schedule has the same history without them', async (t) => {
   for (const schedule of await fc.sample(schedules, { numRuns: 2 })) {
-    const checked = runSchedule(schedule)
-    const unchecked = runSchedule(schedule, { ...allCriteria, isClientsOnly: true })
+    const checked = await runSchedule(schedule)
+    const unchecked = await runSchedule(schedule, { ...allCriteria, isClientsOnly: true })
     t.equal(unchecked.cluster.recorder.script.world.trace.hash, checked.cluster.recorder.script.world.trace.hash)
     t.same(unchecked.judgments, checked.judgments)
     t.equal(unchecked.cluster.recorder.script.world.lockChecks.index, 0, 'the checks have seen no entry')
@@ -96,7 +126,7 @@ t.test('the printed script repeats a run, entry for entry', async (t) => {
   const imports = { Script, asLockName, asRequestId, asSessionId, asToken }
   const logOf = ({ entries }: Script) => entries.map(({ term, time, payload }) => `${term} ${time} ${payload.length}`)
   for (const schedule of await fc.sample(schedules, { numRuns: 5 })) {
-    const { recorder } = runSchedule(schedule).cluster
+    const { recorder } = (await runSchedule(schedule)).cluster
     const replay = runInThisContext(`({ ${Object.keys(imports).join()} }) => { ${recorder.source}\n return script }`)
     t.same(logOf(replay(imports)), logOf(recorder.script))
   }

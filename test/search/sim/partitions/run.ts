@@ -35,23 +35,24 @@ export interface Run {
   readonly recovery: readonly string[]
 }
 
-export function runSchedule(schedule: Schedule, criteria = allCriteria): Run {
+export async function runSchedule(schedule: Schedule, criteria = allCriteria): Promise<Run> {
   const cluster = new Cluster(schedule, criteria)
   const observer = new SituationObserver(cluster)
   const runner = new StepRunner(cluster)
   const recovery: string[] = []
-  const runPhase = (phase: () => void) => {
-    const internalError = errorDuring(phase)
+  const runPhase = async (phase: () => Promise<void>) => {
+    const internalError = await errorDuring(phase)
     return { internalError, judgments: judge(cluster.history, criteria.properties) }
   }
-  const afterSteps = runPhase(() => {
+  const afterSteps = await runPhase(async () => {
     cluster.recorder.script.bootstrap()
-    for (const step of schedule.steps) runner.execute(step)
+    await cluster.viewer.open()
+    for (const step of schedule.steps) await runner.execute(step)
   })
   const result =
     hasFailed(afterSteps) || criteria.skipsRecovery === true
       ? afterSteps
-      : runPhase(() => recover(cluster, (sentence) => recovery.push(timedLine(cluster.recorder.now, sentence))))
+      : await runPhase(() => recover(cluster, (sentence) => recovery.push(timedLine(cluster.recorder.now, sentence))))
   return { ...result, schedule, cluster, situations: observer.reached, steps: runner.sentences, recovery }
 }
 
@@ -64,9 +65,9 @@ export function firstViolated({ judgments }: Pick<Run, 'judgments'>): Judgment |
   return judgments.find(({ violation }) => violation !== null) ?? null
 }
 
-function errorDuring(phase: () => void): Error | null {
+async function errorDuring(phase: () => Promise<void>): Promise<Error | null> {
   try {
-    phase()
+    await phase()
     return null
   } catch (error) {
     rethrowHarnessError(error, 'a schedule of network partitions')

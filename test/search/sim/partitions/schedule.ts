@@ -17,7 +17,7 @@ export const waitMaxMs = 8000
 export const shortPollMs = 1500
 
 /** Selects a node by its index, modulo the number of candidates, or by its role. */
-export type NodeSelector = number | 'leader' | 'formerLeader'
+export type NodeSelector = number | 'leader' | 'formerLeader' | 'candidate' | 'snapshotReceiver'
 
 export const shapes = [
   'leaderInMinority',
@@ -47,8 +47,19 @@ export interface PartitionStep {
   readonly confined: Readonly<Partial<Record<ClientName, number>>> | 'holdersApart'
 }
 
+/** Cuts the last candidate off from so many voters that it cannot win. */
+export interface StallCampaignStep {
+  readonly kind: 'stallCampaign'
+  readonly blocks: 'requests' | 'votes' | 'both'
+  /** The index of the follower that the candidate still reaches, if any. Among three nodes, it reaches none. */
+  readonly supporter: number | null
+}
+
 export type NetworkStep =
   | PartitionStep
+  | StallCampaignStep
+  /** Cuts every link except those of this node, which is then the only one that can win an election. */
+  | { readonly kind: 'centerOn'; readonly at: NodeSelector }
   | { readonly kind: 'isolate'; readonly at: NodeSelector }
   | { readonly kind: 'cutLink' | 'cutOneWay' | 'reset'; readonly from: NodeSelector; readonly to: NodeSelector }
   /** With `isReset`, the cut connections do not survive, as when a firewall has forgotten them. */
@@ -99,6 +110,13 @@ export type Step =
   | { readonly kind: 'pass'; readonly ms: number }
   /** Time passes until a node wins an election, but for at most `ms`. */
   | { readonly kind: 'awaitElection'; readonly ms: number }
+  /** Time passes until a node becomes a candidate, but for at most `ms`. Its vote requests are not sent yet. */
+  | { readonly kind: 'awaitCampaign'; readonly ms: number }
+  /**
+   * The leader trims entries that the minority of a clean split lacks, while its followers may keep them. The next snapshot of
+   * each node in the minority takes `loadMs` longer to load.
+   */
+  | { readonly kind: 'trimLog'; readonly loadMs: number }
   /** Time passes until a node begins to receive a snapshot or has installed one, but for at most `ms`. */
   | { readonly kind: 'awaitSnapshot'; readonly ms: number }
   | { readonly kind: 'read'; readonly lock: Lock; readonly at: NodeSelector }
@@ -107,6 +125,10 @@ export type Step =
   | { readonly kind: 'probeMajority' }
   /** After such a probe, in a clean split or a whole network, the clients send nothing until their leases must have expired. */
   | { readonly kind: 'silence' }
+  /** The view's connection breaks, and its next one goes to this node. */
+  | { readonly kind: 'moveView'; readonly at: NodeSelector }
+  /** If the cluster has recovered and the view is synced, time passes until the view shows what reads of all locks show. */
+  | { readonly kind: 'compareView' }
   | NetworkStep
   | MachineStep
   | AcquireStep

@@ -130,7 +130,7 @@ export function between(some: readonly NodeId[], others: readonly NodeId[]): Dir
   return [...directions(some, others), ...directions(others, some)]
 }
 
-function directions(senders: readonly NodeId[], receivers: readonly NodeId[]): Direction[] {
+export function directions(senders: readonly NodeId[], receivers: readonly NodeId[]): Direction[] {
   return senders.flatMap((from) => receivers.filter((to) => to !== from).map((to) => [from, to] as const))
 }
 

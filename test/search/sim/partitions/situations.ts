@@ -4,7 +4,7 @@ import { defaultRaftOptions } from '../../../../src/raft/options.ts'
 import type { Cluster } from './cluster.ts'
 import { grantsOf, hasSucceeded, holdsOf, includes, resultOf, showsSessionEnd } from './history.ts'
 import type { Call, Hold, Partition, Read } from './history.ts'
-import type { NodeEvent } from './nodes.ts'
+import type { ElectionEvent, NodeEvent } from './nodes.ts'
 import { callKinds, shortPollMs, ttlMs } from './schedule.ts'
 import type { Shape } from './schedule.ts'
 
@@ -41,7 +41,14 @@ export const situationLabels = {
   lateMessageInLaterTerm: 'A held message arrives in a later term',
   lateMessageAfterRestart: 'A held message reaches a restarted node',
   followerReadInElection: 'A follower serves a read across an election',
+  undecidedElections: 'Several elections in a row have no winner',
+  repeatedCandidate: 'One candidate loses several elections in a row',
   snapshotAfterHealing: 'A healed node needs a snapshot',
+  snapshotInLaterTerm: 'A snapshot arrives after its receiver has changed terms',
+  snapshotAfterCatchingUp: 'A snapshot arrives after its receiver has caught up',
+  staleView: 'A stale view keeps its holders',
+  expiryInView: 'An expiry removes a holder from the view',
+  removalByReset: 'The view learns of a removal from a reset',
   acquireRetried: 'A request for a lock is retried',
   renewGrantRetried: 'The renewal of a grant is retried',
   releaseRetried: 'A release is retried',
@@ -67,8 +74,8 @@ export class SituationObserver {
 
   /** The situations so far. */
   get reached(): ReadonlySet<Situation> {
-    const { calls, reads, partitions, probes, silences, healedAt } = this.#cluster.history
-    const { elections, snapshots } = this.#cluster.nodes
+    const { calls, reads, partitions, probes, silences, removals, healedAt } = this.#cluster.history
+    const { elections, campaigns, snapshots, snapshotDelays } = this.#cluster.nodes
     const { lateMessages } = this.#cluster.network
     const holds = holdsOf(calls, reads)
     // The recovery makes every holder release its locks, so its handovers do not count.
@@ -105,6 +112,13 @@ export class SituationObserver {
       ),
       lateMessageAfterRestart: lateMessages.some(({ hasReceiverRestarted }) => hasReceiverRestarted),
       followerReadInElection: reads.some((read) => isAtFollowerAcrossElection(read, elections)),
+      undecidedElections: undecidedTermsOf(elections).some((terms) => terms.length > 1),
+      repeatedCandidate: undecidedTermsOf(elections).some((terms) => hasRepeatedCandidate(terms, campaigns)),
+      staleView: this.#cluster.viewer.hasKeptHolders,
+      expiryInView: removals.some(({ cause }) => cause === 'expired'),
+      removalByReset: removals.some(({ cause }) => cause === 'reset'),
+      snapshotInLaterTerm: snapshotDelays.has('laterTerm'),
+      snapshotAfterCatchingUp: snapshotDelays.has('caughtUp'),
       snapshotAfterHealing: snapshots.some(({ node, at }) =>
         lasting.some(
           ({ majority, until }) => majority?.includes(node) === false && until <= at && at < until + reconnectMs,
@@ -180,6 +194,19 @@ function isAtFollowerAcrossElection(read: Read, elections: readonly NodeEvent[])
   return (
     hasSucceeded(read) && elections.some((each, position) => includes(open, each.at) && concernsOthers(each, position))
   )
+}
+
+/** The terms between each two leaders. Only a campaign begins a term, so each of them had an election without a winner. */
+function undecidedTermsOf(elections: readonly ElectionEvent[]): readonly (readonly number[])[] {
+  return elections.map(({ term }, position) => {
+    const formerTerm = elections[position - 1]?.term ?? term
+    return Array.from({ length: term - formerTerm - 1 }, (_, offset) => formerTerm + 1 + offset)
+  })
+}
+
+function hasRepeatedCandidate(terms: readonly number[], campaigns: readonly ElectionEvent[]): boolean {
+  const candidates = campaigns.filter(({ term }) => terms.includes(term)).map(({ node }) => node)
+  return new Set(candidates).size < candidates.length
 }
 
 function isRetried(calls: readonly Call[], kind: Call['kind']): boolean {

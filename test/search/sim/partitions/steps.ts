@@ -6,11 +6,20 @@ import type { Client } from './client.ts'
 import type { Cluster } from './cluster.ts'
 import { hasSucceeded, resultOf } from './history.ts'
 import type { Call } from './history.ts'
-import { awaitExpiry, probeMajority } from './liveness.ts'
+import { awaitExpiry, compareView, probeMajority } from './liveness.ts'
 import { clientNames, waitMaxMs } from './schedule.ts'
 import type { NodeEvent } from './nodes.ts'
-import type { AcquireStep, ClientStep, MachineStep, NetworkStep, PartitionStep, RepeatStep, Step } from './schedule.ts'
-import { between, groupInWords, layoutOf } from './shapes.ts'
+import type {
+  AcquireStep,
+  ClientStep,
+  MachineStep,
+  NetworkStep,
+  PartitionStep,
+  RepeatStep,
+  StallCampaignStep,
+  Step,
+} from './schedule.ts'
+import { between, directions, groupInWords, layoutOf } from './shapes.ts'
 import { listInWords, timedLine, timeInWords } from './words.ts'
 
 export class StepRunner {
@@ -28,22 +37,32 @@ export class StepRunner {
   }
 
   /** Skips a step that does not apply in the current state. */
-  execute(step: Step): void {
+  execute(step: Step): void | Promise<void> {
     switch (step.kind) {
       case 'pass':
-        this.#tell(() => `${step.ms} ms pass.`)
-        this.#cluster.pass(step.ms)
-        return
+        return this.#pass(step.ms)
       case 'awaitElection':
         return this.#awaitEvent(this.#cluster.nodes.elections, 'wins an election', step.ms)
+      case 'awaitCampaign':
+        return this.#awaitEvent(this.#cluster.nodes.campaigns, 'becomes a candidate', step.ms)
+      case 'trimLog':
+        return this.#trimLog(step.loadMs)
       case 'awaitSnapshot':
         return this.#awaitEvent(this.#cluster.nodes.snapshots, 'gets a snapshot', step.ms)
       case 'probeMajority':
         return this.#probeMajority()
       case 'silence':
         return this.#silence()
+      case 'moveView':
+        return this.#moveView(this.#cluster.select(step.at))
+      case 'compareView':
+        return this.#compareView()
       case 'partition':
         return this.#partition(step)
+      case 'stallCampaign':
+        return this.#stallCampaign(step)
+      case 'centerOn':
+        return this.#centerOn(this.#cluster.select(step.at))
       case 'isolate':
       case 'cutLink':
       case 'cutOneWay':
@@ -82,8 +101,13 @@ export class StepRunner {
     this.#narration.push({ at: this.#cluster.recorder.now, compose })
   }
 
+  async #pass(ms: number): Promise<void> {
+    this.#tell(() => `${ms} ms pass.`)
+    await this.#cluster.pass(ms)
+  }
+
   /** Lets time pass until the list of events grows, but for at most `ms`. */
-  #awaitEvent(events: readonly NodeEvent[], eventInWords: string, ms: number): void {
+  async #awaitEvent(events: readonly NodeEvent[], eventInWords: string, ms: number): Promise<void> {
     const count = events.length
     const endsAt = this.#cluster.recorder.now + ms
     this.#tell(() => {
@@ -93,25 +117,37 @@ export class StepRunner {
         : `${ms} ms pass.`
     })
     // Short ticks let the next steps meet a leader that has committed nothing yet, or a snapshot that is under way.
-    this.#cluster.pass(ms, () => events.length > count, { tickMs: 1 })
+    await this.#cluster.pass(ms, () => events.length > count, { tickMs: 1 })
   }
 
-  #probeMajority(): void {
+  async #probeMajority(): Promise<void> {
     const nodes = this.#cluster.runningMajority
     if (nodes.length === 0) return
     this.#tell(
       () => `New clients request unused locks at ${groupInWords(nodes)}, and the split lasts until they have them.`,
     )
-    probeMajority(this.#cluster, nodes)
+    await probeMajority(this.#cluster, nodes)
   }
 
-  #silence(): void {
+  async #silence(): Promise<void> {
     const nodes = this.#cluster.healthySide
     if (nodes.length === 0) return
     this.#tell(
       () => `The clients stay silent for longer than the TTL. The locks are read at ${nodes[0]} before and after that.`,
     )
-    awaitExpiry(this.#cluster, nodes)
+    await awaitExpiry(this.#cluster, nodes)
+  }
+
+  #moveView(node: NodeId): void {
+    this.#tell(() => `The view loses its connection, and turns to ${node}.`)
+    this.#cluster.viewer.moveTo(node)
+  }
+
+  async #compareView(): Promise<void> {
+    const { network, nodes, viewer, healthySide } = this.#cluster
+    if (!network.isWhole || healthySide.length === 0 || !nodes.haveConverged || !viewer.isSynced) return
+    this.#tell(() => 'The view is compared with reads of all locks.')
+    await compareView(this.#cluster)
   }
 
   #partition(step: PartitionStep): void {
@@ -134,7 +170,41 @@ export class StepRunner {
     this.#tell(() => sentences.join(' '))
   }
 
-  #changeLinks(step: Exclude<NetworkStep, { kind: 'partition' | 'deliverHeld' }>): void {
+  #stallCampaign({ blocks, supporter }: StallCampaignStep): void {
+    const cluster = this.#cluster
+    const candidate = cluster.select('candidate')
+    const others = cluster.recorder.nodes.filter((node) => node !== candidate)
+    const reached = supporter === null || others.length < 4 ? null : cluster.select(supporter, others)
+    const voters = others.filter((node) => node !== reached)
+    const group = groupInWords(voters)
+    const { cuts, sentence } = {
+      requests: { cuts: directions([candidate], voters), sentence: `Nothing gets from ${candidate} to ${group}.` },
+      votes: { cuts: directions(voters, [candidate]), sentence: `Nothing gets from ${group} to ${candidate}.` },
+      both: { cuts: between([candidate], voters), sentence: `${candidate} is cut off from ${group}.` },
+    }[blocks]
+    this.#tell(() => sentence)
+    cluster.network.cut(cuts)
+  }
+
+  #centerOn(center: NodeId): void {
+    const others = this.#cluster.recorder.nodes.filter((node) => node !== center)
+    this.#tell(() => `The nodes ${groupInWords(others)} are cut off from each other, but not from ${center}.`)
+    this.#cluster.network.cut(directions(others, others))
+  }
+
+  async #trimLog(loadMs: number): Promise<void> {
+    const cluster = this.#cluster
+    const { recorder, network } = cluster
+    const leader = cluster.select('leader')
+    if (!cluster.runningMajority.includes(leader)) return
+    const minority = recorder.nodes.filter((node) => !network.majority.includes(node))
+    const loading = loadMs === 0 ? '' : ` The next snapshot there takes ${loadMs} ms to load.`
+    this.#tell(() => `${leader} trims entries that are missing at ${groupInWords(minority)}.${loading}`)
+    for (const node of minority) recorder.delayNextSnapshot(node, loadMs)
+    await cluster.trimLogPast(minority, leader)
+  }
+
+  #changeLinks(step: Exclude<NetworkStep, { kind: 'partition' | 'stallCampaign' | 'centerOn' | 'deliverHeld' }>): void {
     const cluster = this.#cluster
     const { network, recorder } = cluster
     if (step.kind === 'heal') {
@@ -165,9 +235,8 @@ export class StepRunner {
 
   #deliverHeld(): void {
     const frames = this.#cluster.network.deliverHeld()
-    const directions = new Set(frames.map(({ sender, receiver }) => `from ${sender.node} to ${receiver.node}`))
-    if (directions.size > 0)
-      this.#tell(() => `The messages that cuts have held arrive ${listInWords([...directions])}.`)
+    const ways = new Set(frames.map(({ sender, receiver }) => `from ${sender.node} to ${receiver.node}`))
+    if (ways.size > 0) this.#tell(() => `The messages that cuts have held arrive ${listInWords([...ways])}.`)
   }
 
   #changeMachines(step: MachineStep): void {
