@@ -22,8 +22,8 @@ import java.util.List;
  * that share a session exclude each other too.
  *
  * <p>When the session is lost, its holders get {@link LockLostException}. Its own stop signal, its
- * waiters, its candidates and all later calls get {@link SessionLostException}. The client never
- * reopens it.
+ * waiters, its candidates and all later calls get {@link SessionLostException}. Both are a {@link
+ * LeaseLostException}. The client never reopens it.
  */
 public interface HoldfastSession extends StopSignal, AutoCloseable {
   /** Returns the name by which the cluster knows the session, such as {@code s-17}. */

@@ -131,9 +131,9 @@ final class Lease {
     long now = engine.clock.now();
     Validity current = validity;
     if (ofSession != null) {
-      lose(
-          ofSession.endedBy(),
-          "its session %s is lost: %s".formatted(ofSession.lockName(), ofSession.detail()));
+      String sessionId = ofSession.lockName();
+      String detail = "its session %s is lost: %s".formatted(sessionId, ofSession.detail());
+      end.cancel(new Loss(name, ofSession.endedBy(), detail, sessionId));
     } else if (engine.transport.router.hasReplaced(cluster)) {
       lose("", Router.REPLACED);
     } else if (now >= current.stopAt() && current.endsAtHoldLimit()) {

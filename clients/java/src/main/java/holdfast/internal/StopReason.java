@@ -3,6 +3,7 @@ package holdfast.internal;
 import holdfast.HoldfastException;
 import holdfast.LockLostException;
 import holdfast.SessionLostException;
+import org.jspecify.annotations.Nullable;
 
 /** Why work or a wait must stop. */
 sealed interface StopReason {
@@ -30,14 +31,28 @@ sealed interface StopReason {
   record SessionLoss(Loss ofLease) implements StopReason {
     @Override
     public SessionLostException toException() {
-      return new SessionLostException(ofLease.lockName(), ofLease.detail());
+      return new SessionLostException(ofLease.lockName(), ofLease.knownEndedBy(), ofLease.detail());
     }
   }
 
-  /** The lock no longer protects the work. {@code endedBy} is empty if it is unknown. */
-  record Loss(String lockName, String endedBy, String detail) implements StopReason {
+  /**
+   * The lock no longer protects the work.
+   *
+   * @param endedBy empty if it is unknown
+   * @param lostSessionId the session with which the lock is lost, if any
+   */
+  record Loss(String lockName, String endedBy, String detail, @Nullable String lostSessionId)
+      implements StopReason {
+    Loss(String lockName, String endedBy, String detail) {
+      this(lockName, endedBy, detail, null);
+    }
+
     static Loss of(LockLostException lost) {
-      return new Loss(lost.lockName(), lost.endedBy().orElse(""), lost.detail());
+      return new Loss(
+          lost.lockName(),
+          lost.endedBy().orElse(""),
+          lost.detail(),
+          lost.lostSessionId().orElse(null));
     }
 
     boolean isRevocation() {
@@ -46,7 +61,11 @@ sealed interface StopReason {
 
     @Override
     public LockLostException toException() {
-      return new LockLostException(lockName, endedBy.isEmpty() ? null : endedBy, detail);
+      return new LockLostException(lockName, knownEndedBy(), detail, lostSessionId);
+    }
+
+    private @Nullable String knownEndedBy() {
+      return endedBy.isEmpty() ? null : endedBy;
     }
   }
 }

@@ -10,6 +10,7 @@ import holdfast.Grant;
 import holdfast.HeldLock;
 import holdfast.HoldfastException;
 import holdfast.HoldfastSession;
+import holdfast.LeaseLostException;
 import holdfast.LockLostException;
 import holdfast.LockSummary;
 import holdfast.SessionLostException;
@@ -231,6 +232,26 @@ class SessionTest extends NodeFixture {
     TestNode.until(() -> !isOpenInCluster());
     assertThrows(SessionLostException.class, session::close);
     session.close();
+  }
+
+  @Test
+  void holdersAndWaitersLearnWhichSessionIsLost() throws Exception {
+    HeldLock broken = session.mutex(name + "/broken").acquire();
+    node.breakLock(broken);
+    renew();
+    assertEquals(
+        Optional.empty(), assertThrows(LeaseLostException.class, broken::close).lostSessionId());
+
+    Future<?> holder = inThread(() -> session.mutex(name).tryRunLocked(Grant::awaitStop));
+    TestNode.until(() -> !keeper.engine.work.leasesIn(keeper.signal.stop).isEmpty());
+    Future<?> waiter = start(new Batch(), name);
+    node.awaitQueue(name, 1);
+    keeper.lease.lose("revoked", "the test has ended it");
+    for (Future<?> call : List.of(holder, waiter)) {
+      LeaseLostException lost = failureOf(LeaseLostException.class, call);
+      assertEquals(Optional.of(session.id()), lost.lostSessionId());
+      assertEquals(Optional.of("revoked"), lost.endedBy());
+    }
   }
 
   @Test
