@@ -1,5 +1,7 @@
 package holdfast;
 
+import java.util.Map;
+
 /** The cluster's permission to hold a lock. */
 public interface Grant extends StopSignal {
   /** Returns the name of the lock, which is also the resource name for a guard. */
@@ -31,4 +33,19 @@ public interface Grant extends StopSignal {
    * @throws IllegalStateException for a semaphore
    */
   long readingToken();
+
+  /**
+   * Replaces the whole {@linkplain DistributedLock#withMetadata metadata} of this grant, for
+   * example to announce that the holder is ready or draining. Of concurrent calls, the last one
+   * prevails. A {@link Leadership} keeps its value, unless the metadata has a field {@code value}.
+   *
+   * <p>It works for as long as the lock is held, even if the work was told to stop and its interrupt
+   * is pending.
+   *
+   * @throws IllegalArgumentException if the metadata is invalid or too large
+   * @throws LockLostException if the lock is lost
+   * @throws HoldfastException with the code {@code released} after the release
+   * @throws ClusterUnavailableException after the client's timeout
+   */
+  void setMetadata(Map<String, ?> metadata) throws InterruptedException;
 }

@@ -1,5 +1,7 @@
 package holdfast.internal;
 
+import java.util.Map;
+
 import static java.util.Objects.requireNonNull;
 
 import holdfast.HoldfastException;
@@ -39,13 +41,6 @@ final class Candidate {
     this.work = work;
     engine = supervisor.engine;
     body = options.toAcquireBody();
-  }
-
-  /** Returns the metadata by which the cluster recognizes a leader. */
-  static Json metadataOf(@Nullable String value) {
-    Json metadata = new Json().put("value", value);
-    Option.checkRange("size of the value", metadata.storedSize(), 0, 4096);
-    return metadata;
   }
 
   void run() throws InterruptedException {
@@ -109,34 +104,20 @@ final class Candidate {
     Waits.uninterruptibly(() -> supervisor.stopping.sleep(delayMs));
   }
 
-  private final class Term extends Handles.OfGrant implements Leadership {
-    private final LockKeeper keeper;
-
-    /** Keeps a delayed attempt from undoing a later call. */
-    private final AtomicLong revisions = new AtomicLong();
-
+  private static final class Term extends Handles.OfGrant implements Leadership {
     Term(Holding holding) {
       super(holding);
-      keeper = holding.first();
     }
 
     @Override
     public void proclaim(String value) throws InterruptedException {
-      Json fields = new Json().put("metadata", metadataOf(requireNonNull(value)));
-      long revision = revisions.incrementAndGet();
-      try {
-        engine.call(
-            keeper.lock.request("proclaim", fields.put("revision", revision)), keeper.lease.end);
-      } catch (RejectionException e) {
-        if (e.endsLease()) {
-          keeper.lease.lose(e.endedBy, e.detail);
-          ensureActive();
-        }
-        boolean wasOvertaken = e.code().equals("revision_stale") && revisions.get() > revision;
-        if (!wasOvertaken) {
-          throw e;
-        }
-      }
+      requireNonNull(value);
+      changeMetadata(latest -> latest.withValue(value));
+    }
+
+    @Override
+    public void setMetadata(Map<String, ?> metadata) throws InterruptedException {
+      changeMetadata(Metadata.of(metadata)::keepingValueOf);
     }
   }
 }

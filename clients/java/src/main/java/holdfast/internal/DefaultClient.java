@@ -89,7 +89,7 @@ record DefaultClient(Engine engine) implements HoldfastClient {
     Options options = Options.DEFAULTS.with(Option.TTL, ttl);
     return new DefaultSession(
         SessionKeeper.open(
-            engine, metadata.isEmpty() ? options : options.withMetadata(Json.of(metadata))));
+            engine, metadata.isEmpty() ? options : options.withMetadata(Metadata.of(metadata))));
   }
 
   @Override

@@ -33,7 +33,7 @@ final class ElectionRecipe extends Recipe<Election> implements Election {
 
   @Override
   public Election withValue(String value) {
-    return with(options.withMetadata(Candidate.metadataOf(requireNonNull(value))));
+    return with(options.withMetadata(Metadata.EMPTY.withValue(requireNonNull(value))));
   }
 
   @Override

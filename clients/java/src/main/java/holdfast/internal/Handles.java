@@ -8,7 +8,9 @@ import holdfast.MultiGrant;
 import holdfast.Partition;
 import holdfast.StopSignal;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 
 /** The objects that the application gets for its locks. */
 final class Handles {
@@ -16,7 +18,7 @@ final class Handles {
 
   /** Exposes a stop signal. */
   abstract static class OfSignal implements StopSignal {
-    private final StopSignal signal;
+    final StopSignal signal;
 
     OfSignal(StopSignal signal) {
       this.signal = signal;
@@ -45,14 +47,16 @@ final class Handles {
 
   static class OfGrant extends OfSignal implements Grant {
     private final GrantedLock lock;
+    private final Proclaimer proclaimer;
 
-    OfGrant(GrantedLock lock, StopSignal signal) {
+    OfGrant(GrantedLock lock, Proclaimer proclaimer, StopSignal signal) {
       super(signal);
       this.lock = lock;
+      this.proclaimer = proclaimer;
     }
 
     OfGrant(Holding holding) {
-      this(holding.first().lock, holding.signal);
+      this(holding.first().lock, holding.first().proclaimer, holding.signal);
     }
 
     @Override
@@ -87,6 +91,16 @@ final class Handles {
     }
 
     @Override
+    public void setMetadata(Map<String, ?> metadata) throws InterruptedException {
+      Metadata replacement = Metadata.of(metadata);
+      changeMetadata(_ -> replacement);
+    }
+
+    void changeMetadata(UnaryOperator<Metadata> change) throws InterruptedException {
+      proclaimer.publish(change, signal);
+    }
+
+    @Override
     public String toString() {
       return "lock \"%s\" with token %s".formatted(lockName(), token());
     }
@@ -113,7 +127,7 @@ final class Handles {
       super(holding.signal);
       grants =
           holding.keepers.stream()
-              .<Grant>map(keeper -> new OfGrant(keeper.lock, holding.signal))
+              .<Grant>map(keeper -> new OfGrant(keeper.lock, keeper.proclaimer, holding.signal))
               .toList();
     }
 
@@ -145,8 +159,8 @@ final class Handles {
   static final class OfPartition extends OfGrant implements Partition {
     private final String partition;
 
-    OfPartition(String partition, GrantedLock lock, StopSignal signal) {
-      super(lock, signal);
+    OfPartition(String partition, GrantedLock lock, Proclaimer proclaimer, StopSignal signal) {
+      super(lock, proclaimer, signal);
       this.partition = partition;
     }
 

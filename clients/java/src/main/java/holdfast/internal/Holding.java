@@ -34,8 +34,7 @@ final class Holding {
     try {
       keepers =
           locks.stream()
-              .map(lock ->
-                  new LockKeeper(engine, lock, options.session(), working, () -> isAbandoned))
+              .map(lock -> new LockKeeper(engine, lock, options, working, () -> isAbandoned))
               .toList();
       signal =
           new LeaseSignal(

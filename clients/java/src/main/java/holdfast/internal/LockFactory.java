@@ -29,6 +29,6 @@ record LockFactory(Engine engine, Options defaults) {
 
   Election election(String name) {
     return new ElectionRecipe(
-        engine, Names.checkLock(name), defaults.withMetadata(Candidate.metadataOf(null)));
+        engine, Names.checkLock(name), defaults.withMetadata(Metadata.EMPTY.withValue(null)));
   }
 }

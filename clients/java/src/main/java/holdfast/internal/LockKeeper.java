@@ -1,5 +1,7 @@
 package holdfast.internal;
 
+import static java.util.Objects.requireNonNullElse;
+
 import holdfast.HoldfastException;
 import holdfast.LockLostException;
 import holdfast.internal.StopReason.Loss;
@@ -16,6 +18,7 @@ final class LockKeeper implements Renewer.Subject {
   final GrantedLock lock;
   final Lease lease;
   final GrantReport report;
+  final Proclaimer proclaimer;
 
   private final Engine engine;
   private final @Nullable SessionKeeper session;
@@ -31,12 +34,12 @@ final class LockKeeper implements Renewer.Subject {
   LockKeeper(
       Engine engine,
       GrantedLock lock,
-      @Nullable SessionKeeper session,
+      Options options,
       Cancellation working,
       BooleanSupplier isAbandoned) {
     this.engine = engine;
     this.lock = lock;
-    this.session = session;
+    session = options.session();
     this.isAbandoned = isAbandoned;
     heldSince = engine.clock.now();
     if (session == null) {
@@ -53,6 +56,7 @@ final class LockKeeper implements Renewer.Subject {
       sessionUser = session.users.enter();
     }
     report = new GrantReport(engine, lock, lease);
+    proclaimer = new Proclaimer(engine, lock, lease, requireNonNullElse(options.metadata(), Metadata.EMPTY));
     if (session != null) {
       sessionEntry = session.add(this);
     }

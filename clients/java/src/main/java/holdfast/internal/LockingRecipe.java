@@ -45,7 +45,7 @@ abstract class LockingRecipe<S, G, H> extends Recipe<S> {
   }
 
   public S withMetadata(Map<String, ?> metadata) {
-    return with(options.withMetadata(Json.of(metadata)));
+    return with(options.withMetadata(Metadata.of(metadata)));
   }
 
   public S withQueueListener(Consumer<? super QueuePosition> listener) {

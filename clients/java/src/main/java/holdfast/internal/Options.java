@@ -18,11 +18,9 @@ import org.jspecify.annotations.Nullable;
 record Options(
     Map<Option, Long> values,
     @Nullable SessionKeeper session,
-    @Nullable Json metadata,
+    @Nullable Metadata metadata,
     @Nullable Consumer<? super QueuePosition> queueListener,
     @Nullable Consumer<? super HoldfastException> errorHandler) {
-  private static final int METADATA_BYTES_MAX = 4096;
-
   static final Options DEFAULTS = new Options(Map.of(Option.TTL, 30_000L), null, null, null, null);
   static final Options JOB_DEFAULTS = DEFAULTS.with(Option.RETRY_DELAY, Duration.ofSeconds(15));
   static final Options PARTITION_DEFAULTS =
@@ -56,8 +54,7 @@ record Options(
     return new Options(values, session, metadata, requireNonNull(listener), errorHandler);
   }
 
-  Options withMetadata(Json changed) {
-    Option.checkRange("size of the metadata", changed.storedSize(), 0, METADATA_BYTES_MAX);
+  Options withMetadata(Metadata changed) {
     return new Options(values, session, changed, queueListener, errorHandler);
   }
 
@@ -105,7 +102,7 @@ record Options(
             Option.MAX_ATTEMPTS,
             Option.RETRY_DELAY);
     if (metadata != null) {
-      body.put("metadata", metadata);
+      body.put("metadata", metadata.json);
     }
     return session == null ? body.putAll(toJson(Option.TTL)) : body.put("session", session.id);
   }

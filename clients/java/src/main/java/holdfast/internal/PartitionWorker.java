@@ -42,6 +42,7 @@ final class PartitionWorker {
     final GrantedLock lock;
     final Lease lease;
     final GrantReport report;
+    final Proclaimer proclaimer;
     final CompletableFuture<Void> returned = new CompletableFuture<>();
 
     /** A revoked grant lasts until its deadline, so that the work has time to stop. */
@@ -54,6 +55,7 @@ final class PartitionWorker {
       this.lock = lock;
       this.lease = lease;
       report = new GrantReport(engine, lock, lease);
+      proclaimer = new Proclaimer(engine, lock, lease, Metadata.EMPTY);
     }
 
     private boolean isHung(long now) {
@@ -169,7 +171,7 @@ final class PartitionWorker {
   private void attempt(Claim claim) {
     long began = engine.clock.now();
     var signal = new LeaseSignal(engine, List.of(claim.lease), engine.closing);
-    var partition = new Handles.OfPartition(claim.partition, claim.lock, signal);
+    var partition = new Handles.OfPartition(claim.partition, claim.lock, claim.proclaimer, signal);
     WorkResult<?> result = Execution.run(signal, null, Execution.bind(work, partition));
     signal.stop.cancel(StopReason.RELEASED);
     long delayMs = recordResult(partition, result, engine.clock.now() - began);

@@ -87,7 +87,7 @@ final class SessionKeeper implements Renewer.Subject {
             .put("supportsRevoke", true)
             .put("requestId", Request.newId());
     if (options.metadata() != null) {
-      body.put("metadata", options.metadata());
+      body.put("metadata", options.metadata().json);
     }
     return Request.post("/v1/sessions", body).expecting(response -> response.has("session"));
   }

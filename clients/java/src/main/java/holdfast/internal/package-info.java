@@ -12,7 +12,7 @@
  *       MultiLockRecipe, PartitionRecipe, PartitionSession, PartitionWorker, Recipe, RunAttempt,
  *       ScheduleRecipe, Scheduler, Supervisor, WatchEvents, WatchRecipe, Watcher
  *   <li>Leases: Acquisition, Engine, Execution, ExitWatcher, GrantReport, GrantedLock, Holding,
- *       LateRenewalTimer, Lease, LeaseSignal, LockKeeper, Mode, Options, QueueListenerCall,
+ *       LateRenewalTimer, Lease, LeaseSignal, LockKeeper, Mode, Options, Proclaimer, QueueListenerCall,
  *       ReentryDetector, RenewalHints, Renewer, RunOutcome, RunningWork, ScheduleRegistry,
  *       SessionKeeper, Shutdown, TakenLocks, Validity, WorkResult
  *   <li>Calls: Attempt, AttemptResult, Call, EventParser, FailedReply, Failures, Lane, Monitor,
@@ -20,7 +20,7 @@
  *       StreamException, StreamReader, Throttle, Transport
  *   <li>Connections: Connection, Dialer, HttpReply, Pool, Resolver, ResponseTooLargeException
  *   <li>Settings: AccessKey, Certificates, ClientCertificate, Credential, Der, Endpoint,
- *       ExtraHeaders, Names, Option, PrivateKeys, Reloader, SettingFile, Settings, SuppliedKey, Tls
+ *       ExtraHeaders, Metadata, Names, Option, PrivateKeys, Reloader, SettingFile, Settings, SuppliedKey, Tls
  *   <li>Base: Activities, Backoff, Cancellation, Causes, Clock, EventLoop, Json, ListenerQueue,
  *       Log, Mailbox, Printable, Priority, Registration, StopReason, Threads, Waits
  * </ol>

@@ -1,5 +1,11 @@
 package holdfast.testing;
 
+import holdfast.internal.Metadata;
+import java.util.Map;
+import java.util.function.UnaryOperator;
+import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
+
 import holdfast.HeldLock;
 import holdfast.HoldfastException;
 import holdfast.LockLostException;
@@ -23,6 +29,7 @@ public class StubLock implements HeldLock {
   private final Queue<Consumer<? super HoldfastException>> callbacks =
       new ConcurrentLinkedQueue<>();
   private final AtomicBoolean isClosed = new AtomicBoolean();
+  private final AtomicReference<Metadata> metadata = new AtomicReference<>(Metadata.EMPTY);
 
   /** Creates a held lock. */
   public StubLock(String lockName, long token) {
@@ -45,6 +52,11 @@ public class StubLock implements HeldLock {
     return isClosed.get();
   }
 
+  /** Returns the latest metadata, as other clients would read it. */
+  public Map<String, @Nullable Object> metadata() {
+    return metadata.get().toMap();
+  }
+
   @Override
   public String lockName() {
     return lockName;
@@ -63,6 +75,15 @@ public class StubLock implements HeldLock {
   @Override
   public long readingToken() {
     return token;
+  }
+
+  @Override
+  public void setMetadata(Map<String, ?> fields) {
+    changeMetadata(_ -> Metadata.of(fields));
+  }
+
+  void changeMetadata(UnaryOperator<Metadata> change) {
+    metadata.updateAndGet(change);
   }
 
   @Override

@@ -1,0 +1,66 @@
+package holdfast.internal;
+
+import holdfast.StopSignal;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.UnaryOperator;
+
+/**
+ * Replaces the metadata of one grant. Each call has a higher revision than all earlier ones, so a
+ * delayed attempt cannot undo a later call.
+ */
+final class Proclaimer {
+  private record Update(long revision, Metadata metadata, Metadata previous) {
+    Update next(UnaryOperator<Metadata> change) {
+      return new Update(revision + 1, change.apply(metadata), metadata);
+    }
+
+    Update undone() {
+      return new Update(revision, previous, previous);
+    }
+  }
+
+  private final Engine engine;
+  private final GrantedLock lock;
+  private final Lease lease;
+  private final AtomicReference<Update> latest;
+
+  Proclaimer(Engine engine, GrantedLock lock, Lease lease, Metadata initial) {
+    this.engine = engine;
+    this.lock = lock;
+    this.lease = lease;
+    latest = new AtomicReference<>(new Update(0, initial, initial));
+  }
+
+  /** Applies a change to the latest metadata, and publishes the result. */
+  void publish(UnaryOperator<Metadata> change, StopSignal signal) throws InterruptedException {
+    Update update = latest.updateAndGet(last -> last.next(change));
+    // Work that was told to stop has an interrupt, and must still be able to say that it drains.
+    boolean wasInterrupted = !signal.isActive() && Thread.interrupted();
+    try {
+      send(update, signal);
+    } finally {
+      if (wasInterrupted) {
+        Thread.currentThread().interrupt();
+      }
+    }
+  }
+
+  private void send(Update update, StopSignal signal) throws InterruptedException {
+    Json fields = new Json().put("metadata", update.metadata.json).put("revision", update.revision);
+    try {
+      engine.call(lock.request("proclaim", fields), lease.end);
+    } catch (RejectionException e) {
+      if (e.endsLease()) {
+        lease.lose(e.endedBy, e.detail);
+        signal.ensureActive();
+      }
+      boolean wasOvertaken =
+          e.code().equals("revision_stale") && latest.get().revision > update.revision;
+      if (!wasOvertaken) {
+        // The next change must not build on fields that the cluster has rejected.
+        latest.compareAndSet(update, update.undone());
+        throw e;
+      }
+    }
+  }
+}
