@@ -99,6 +99,9 @@ public interface HoldfastClient extends AutoCloseable {
    */
   HoldfastSession openSession(Duration ttl, Map<String, ?> metadata) throws InterruptedException;
 
+  /** Returns a session that reopens after each loss, and that can keep the process in a group. */
+  ReopeningSession reopeningSession();
+
   /**
    * Reads all holders and waiters of a lock. It reads long lists in pages, between which the lock
    * can change.
@@ -129,7 +132,7 @@ public interface HoldfastClient extends AutoCloseable {
    * Closes the client, regardless of interrupts. It never hands over a lock under running work.
    *
    * <ol>
-   *   <li>Leaders and partitions are told to stop, and schedulers start no new run.
+   *   <li>Leaders, partitions and the work of reopening sessions are told to stop, and schedulers start no new run.
    *   <li>Scheduled runs in progress finish, within any {@linkplain ScheduledJob#withDrain drain
    *       time}. The rest of the client keeps working meanwhile, because they may need it.
    *   <li>All waits fail with the code {@code closed}, and all other work is told to stop.

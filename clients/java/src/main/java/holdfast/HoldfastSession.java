@@ -23,11 +23,19 @@ import java.util.List;
  *
  * <p>When the session is lost, its holders get {@link LockLostException}. Its own stop signal, its
  * waiters, its candidates and all later calls get {@link SessionLostException}. Both are a {@link
- * LeaseLostException}. The client never reopens it.
+ * LeaseLostException}. To continue in a new session, use {@link HoldfastClient#reopeningSession}.
  */
 public interface HoldfastSession extends StopSignal, AutoCloseable {
   /** Returns the name by which the cluster knows the session, such as {@code s-17}. */
   String id();
+
+  /**
+   * Returns the {@linkplain ReopeningSession#withMember member lock}, which is held until the
+   * session is closed.
+   *
+   * @throws IllegalStateException if the session has none
+   */
+  Grant member();
 
   /** Like {@link HoldfastClient#mutex}, in this session. */
   DistributedLock mutex(String name);

@@ -13,8 +13,8 @@ public final class WorkFailedException extends HoldfastException {
   }
 
   /**
-   * Returns the {@link Leadership}, {@link ScheduledRun} or {@link Partition} of the work. It is
-   * not serialized.
+   * Returns the {@link Leadership}, {@link ScheduledRun}, {@link Partition} or {@linkplain
+   * HoldfastSession#member member lock} of the work. It is not serialized.
    */
   public Grant grant() {
     return grant;

@@ -3,7 +3,7 @@ package holdfast;
 import java.util.concurrent.CompletionStage;
 
 /**
- * A candidate, an observer, a watch, a scheduler or a partition worker. It runs in the background,
+ * A candidate, a reopening session, an observer, a watch, a scheduler or a partition worker. It runs in the background,
  * and keeps the JVM alive, until it or its client is closed.
  *
  * <p>It outlasts outages, failed work and most denials. An error that no retry can fix ends it, and
@@ -17,7 +17,7 @@ public interface Worker extends AutoCloseable {
   boolean isRunning();
 
   /**
-   * Starts no more work, and interrupts a leader or the partitions. A scheduled run finishes,
+   * Starts no more work, and interrupts a leader, the work of a session, or the partitions. A scheduled run finishes,
    * within any {@linkplain ScheduledJob#withDrain drain time}. This method does not wait.
    */
   void stop();

@@ -73,7 +73,7 @@ final class Acquisition {
     if (!options.has(Option.MAX_WAIT)) {
       Execution.rejectReentry(engine, names, Mode.requestedBy(body));
     }
-    try (var acquiring = session == null ? engine.pending.enter() : session.beginAcquire()) {
+    try (var acquiring = session == null ? engine.pending.enter() : session.beginCall()) {
       activity = acquiring;
       while (true) {
         String requestId = Request.newId();

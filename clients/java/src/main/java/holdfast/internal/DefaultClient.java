@@ -1,5 +1,7 @@
 package holdfast.internal;
 
+import holdfast.ReopeningSession;
+
 import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
@@ -90,6 +92,11 @@ record DefaultClient(Engine engine) implements HoldfastClient {
     return new DefaultSession(
         SessionKeeper.open(
             engine, metadata.isEmpty() ? options : options.withMetadata(Metadata.of(metadata))));
+  }
+
+  @Override
+  public ReopeningSession reopeningSession() {
+    return new ReopeningRecipe(engine, /* member= */ null, Options.DEFAULTS);
   }
 
   @Override

@@ -5,28 +5,45 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import holdfast.DistributedLock;
 import holdfast.DistributedSemaphore;
 import holdfast.Election;
+import holdfast.Grant;
 import holdfast.HoldfastSession;
 import holdfast.MultiLock;
 import holdfast.internal.StopReason.SessionLoss;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
 
 /** The object that the application gets for a session. */
 final class DefaultSession extends Handles.OfSignal implements HoldfastSession {
   private final SessionKeeper keeper;
+  private final @Nullable Grant member;
   private final LockFactory locks;
   private final AtomicBoolean isClosed = new AtomicBoolean();
 
   DefaultSession(SessionKeeper keeper) {
+    this(keeper, null);
+  }
+
+  DefaultSession(SessionKeeper keeper, @Nullable Holding member) {
     super(keeper.signal);
     this.keeper = keeper;
+    this.member = member == null ? null : new Handles.OfGrant(member);
     locks = new LockFactory(keeper.engine, Options.in(keeper));
   }
 
   @Override
   public String id() {
     return keeper.id;
+  }
+
+  @Override
+  public Grant member() {
+    if (member == null) {
+      throw new IllegalStateException(
+          this + " has no member lock: name one with reopeningSession().withMember()");
+    }
+    return member;
   }
 
   @Override

@@ -23,7 +23,8 @@ final class Engine {
   final Shutdown shutdown;
 
   /**
-   * The first phase of closing, which stops candidates, partitions and the requests of schedulers.
+   * The first phase of closing, which stops candidates, reopening sessions, partitions and the
+   * requests of schedulers.
    */
   final Cancellation draining = new Cancellation();
 

@@ -21,6 +21,10 @@ final class Lease {
   final Cancellation end = new Cancellation();
 
   private final Engine engine;
+
+  /** {@code lock} or {@code session}, for messages. */
+  private final String kind;
+
   private final String name;
   private final String cluster;
   private final @Nullable Lease session;
@@ -29,7 +33,21 @@ final class Lease {
 
   /** Starts to watch a lease, whose work must also stop when {@code parent} fires. */
   Lease(Engine engine, String name, String cluster, Validity validity, Cancellation parent) {
-    this(engine, name, cluster, validity, parent, null);
+    this(engine, "lock", name, cluster, validity, parent);
+  }
+
+  static Lease ofSession(Engine engine, String id, String cluster, Validity validity) {
+    return new Lease(engine, "session", id, cluster, validity, engine.closing);
+  }
+
+  private Lease(
+      Engine engine,
+      String kind,
+      String name,
+      String cluster,
+      Validity validity,
+      Cancellation parent) {
+    this(engine, kind, name, cluster, validity, parent, null);
     end.closeOnCancel(engine.transport.reserveConnection());
     end.closeOnCancel(engine.transport.monitor.addUser(engine.clock.now()));
     end.closeOnCancel(
@@ -38,12 +56,14 @@ final class Lease {
 
   private Lease(
       Engine engine,
+      String kind,
       String name,
       String cluster,
       Validity validity,
       Cancellation parent,
       @Nullable Lease session) {
     this.engine = engine;
+    this.kind = kind;
     this.name = name;
     this.cluster = cluster;
     this.validity = validity;
@@ -61,17 +81,17 @@ final class Lease {
    * Returns the lease of a lock in this session. The caller must check it when this one is lost.
    */
   Lease forLock(GrantedLock lock, Cancellation parent) {
-    return new Lease(engine, lock.name(), cluster, lock.validity(), parent, this);
+    return new Lease(engine, "lock", lock.name(), cluster, lock.validity(), parent, this);
   }
 
   String name() {
     return name;
   }
 
-  /** Names the first few locks, for a message. */
+  /** Names the first few locks and sessions, for a message. */
   static String describe(List<Lease> leases) {
     List<String> names =
-        leases.stream().map(lease -> "lock " + lease.name).distinct().sorted().toList();
+        leases.stream().map(lease -> lease.kind + " " + lease.name).distinct().sorted().toList();
     if (names.size() <= NAMES_MAX) {
       return String.join(", ", names);
     }

@@ -18,7 +18,10 @@ final class LeaseSignal implements StopSignal {
   /** The closing of the client, or the end of the session. */
   final Cancellation scope;
 
-  /** Completes when the {@link ExitWatcher} ends the waits for the work. */
+  /**
+   * Completes when the {@link ExitWatcher} ends the waits for the work. Canceling it ends them for
+   * work that has returned, but whose lease continues.
+   */
   final CompletableFuture<Void> detached = new CompletableFuture<>();
 
   /** The work that this signal interrupts. A {@code HeldLock} has none. */

@@ -56,7 +56,8 @@ final class LockKeeper implements Renewer.Subject {
       sessionUser = session.users.enter();
     }
     report = new GrantReport(engine, lock, lease);
-    proclaimer = new Proclaimer(engine, lock, lease, requireNonNullElse(options.metadata(), Metadata.EMPTY));
+    proclaimer =
+        new Proclaimer(engine, lock, lease, requireNonNullElse(options.metadata(), Metadata.EMPTY));
     if (session != null) {
       sessionEntry = session.add(this);
     }
@@ -112,6 +113,14 @@ final class LockKeeper implements Renewer.Subject {
   void handOver() {
     engine.shutdown.addHeldByHand(lease);
     sessionCall.close();
+  }
+
+  /**
+   * Records that the lock is held until its session closes, which therefore does not wait for it.
+   */
+  void leaveToSession() {
+    sessionCall.close();
+    sessionUser.close();
   }
 
   /** Records that the holder has finished, which may end the session. */

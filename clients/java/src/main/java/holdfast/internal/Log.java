@@ -26,10 +26,18 @@ final class Log {
     mailbox.post(() -> write(Level.WARNING, message, null));
   }
 
+  void warn(String message, Throwable cause) {
+    post(Level.WARNING, message, cause);
+  }
+
   void error(String message, Throwable cause) {
+    post(Level.ERROR, message, cause);
+  }
+
+  private void post(Level level, String message, Throwable cause) {
     mailbox.post(() ->
         write(
-            Level.ERROR,
+            level,
             message + ": " + requireNonNullElse(cause.getMessage(), cause.toString()),
             cause));
   }

@@ -4,12 +4,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.Predicate;
+import java.util.function.BiPredicate;
 import java.util.stream.Stream;
 
 /**
  * The calls of a client's work that have not returned. Closing waits for those that still hold a
- * lock. The methods select work by its thread.
+ * lock. The methods select work by its signal and its thread.
  */
 final class RunningWork {
   private static final long SLOW_MS = 15_000;
@@ -31,13 +31,13 @@ final class RunningWork {
   }
 
   /** Returns the leases that are still renewed for the work. */
-  List<Lease> leases(Predicate<Thread> isSelected) {
+  List<Lease> leases(BiPredicate<LeaseSignal, Thread> isSelected) {
     return renewedAmong(signals(isSelected).flatMap(signal -> signal.leases.stream()).toList());
   }
 
-  private Stream<LeaseSignal> signals(Predicate<Thread> isSelected) {
+  private Stream<LeaseSignal> signals(BiPredicate<LeaseSignal, Thread> isSelected) {
     return threads.entrySet().stream()
-        .filter(entry -> isSelected.test(entry.getValue()))
+        .filter(entry -> isSelected.test(entry.getKey(), entry.getValue()))
         .map(Map.Entry::getKey);
   }
 
@@ -56,7 +56,7 @@ final class RunningWork {
   /**
    * Waits until the work has returned, has lost its locks or is detached, or until the limit fires.
    */
-  void await(Predicate<Thread> isSelected, Cancellation limit) {
+  void await(BiPredicate<LeaseSignal, Thread> isSelected, Cancellation limit) {
     for (LeaseSignal signal : signals(isSelected).toList()) {
       for (Lease lease : signal.leases) {
         CompletableFuture<Void> ended = signal.detached.copy();
@@ -67,7 +67,7 @@ final class RunningWork {
   }
 
   /** Says once which work a slow shutdown waits for, unless the result is closed first. */
-  Registration warnIfSlow(Predicate<Thread> isSelected) {
+  Registration warnIfSlow(BiPredicate<LeaseSignal, Thread> isSelected) {
     return loop.schedule(SLOW_MS, () -> warnOf(leases(isSelected)));
   }
 

@@ -23,7 +23,9 @@ final class SessionKeeper implements Renewer.Subject {
   final Lease lease;
   final TakenLocks taken;
 
-  /** Its {@code stop} fires when the session is lost or begins to close. */
+  /**
+   * Its {@code stop} fires when the session or its member lock is lost, or when it begins to close.
+   */
   final LeaseSignal signal;
 
   /** The acquires and the work, for which {@link #close} waits. */
@@ -45,6 +47,7 @@ final class SessionKeeper implements Renewer.Subject {
 
   private final Registration activity;
   private volatile boolean staysOpen;
+  private volatile @Nullable Lease member;
 
   private SessionKeeper(Engine engine, Response opened, Validity validity) {
     this.engine = engine;
@@ -52,17 +55,23 @@ final class SessionKeeper implements Renewer.Subject {
     cluster = opened.cluster();
     signal = new LeaseSignal(engine, List.of(), engine.closing);
     taken = new TakenLocks(this, locks);
-    lease = new Lease(engine, id, cluster, validity, engine.closing);
+    lease = Lease.ofSession(engine, id, cluster, validity);
     activity = engine.pending.enter();
   }
 
   static SessionKeeper open(Engine engine, Options options) throws InterruptedException {
+    return open(engine, options, engine.closing);
+  }
+
+  /** Opens a session, unless {@code waiting} fires first. */
+  static SessionKeeper open(Engine engine, Options options, Cancellation waiting)
+      throws InterruptedException {
     long deadline = engine.clock.now() + engine.timeoutMs;
     try (var opening = engine.pending.enter()) {
       // A session whose response is lost or late has no locks, so it can be left to expire.
       do {
         try {
-          Response opened = engine.call(opening(engine, options), engine.closing);
+          Response opened = engine.call(opening(engine, options), waiting);
           Validity validity = Validity.of(opened, options.get(Option.TTL));
           if (engine.clock.now() < validity.stopAt()) {
             return new SessionKeeper(engine, opened, validity).start();
@@ -136,11 +145,22 @@ final class SessionKeeper implements Renewer.Subject {
     taken.noteRenewal(response);
   }
 
+  /** Makes the loss of a member lock stop all work in the session, which stays renewed. */
+  void dependOn(Lease memberLease) {
+    member = memberLease;
+    memberLease.onLoss(_ -> check());
+  }
+
   /** Reads the clock, so that the session's signal is up to date afterwards. */
   void check() {
+    // This comes first, so that a member lock that is lost with the session is not the cause.
+    Lease memberLease = member;
+    Loss ofMember = memberLease == null ? null : memberLease.loss();
     Loss loss = lease.loss();
     if (loss != null && !signal.stop.isCanceled()) {
       passOn(loss); // The thread that found the loss may not have finished.
+    } else if (ofMember != null) {
+      signal.stop.cancel(ofMember);
     }
   }
 
@@ -155,20 +175,23 @@ final class SessionKeeper implements Renewer.Subject {
     signal.ensureActive();
   }
 
-  /** Counts an acquire until the result is closed. Throws if the session accepts no more calls. */
-  Registration beginAcquire() {
+  /**
+   * Counts an acquire or the work of a {@code SessionWorker} until the result is closed. Throws if
+   * the session accepts no more calls.
+   */
+  Registration beginCall() {
     Registration call = calls.enter();
     Registration user = users.enter();
-    Registration acquire =
+    Registration both =
         () -> {
           call.close();
           user.close();
         };
     try {
       ensureActive();
-      return acquire;
+      return both;
     } catch (RuntimeException | Error e) {
-      acquire.close();
+      both.close();
       throw e;
     }
   }
@@ -215,9 +238,7 @@ final class SessionKeeper implements Renewer.Subject {
    * Takes the steps of {@link holdfast.HoldfastSession#close}. Returns whether all have succeeded.
    */
   boolean close(long limitMs) {
-    check();
-    signal.stop.cancel(StopReason.SESSION_CLOSED);
-    endAfter(calls);
+    var _ = beginClosing();
     lease.end.closeOnCancel(engine.loop.schedule(limitMs, this::stopWaitingForWork));
     if (Execution.isInWorkOf(this) || QueueListenerCall.isInListenerOf(this)) {
       return false;
@@ -228,10 +249,23 @@ final class SessionKeeper implements Renewer.Subject {
         abandonLostWork();
       }
     }
-    if (loss() != null) {
-      return false;
-    }
-    if (!Waits.awaitUninterruptibly(closed, engine.timeoutMs)) {
+    return loss() == null && awaitClosed(engine.timeoutMs);
+  }
+
+  /**
+   * Tells all work to stop, and closes the session once that has returned. The result completes
+   * when the cluster has responded.
+   */
+  CompletableFuture<?> beginClosing() {
+    check();
+    signal.stop.cancel(StopReason.SESSION_CLOSED);
+    endAfter(calls);
+    return closed;
+  }
+
+  /** Returns whether the cluster has closed the session in time. */
+  boolean awaitClosed(long timeoutMs) {
+    if (!Waits.awaitUninterruptibly(closed, timeoutMs)) {
       engine.log.warn(
           "no node has confirmed the closing of session %s, and the client keeps trying"
               .formatted(id));

@@ -77,11 +77,11 @@ final class Shutdown {
     if (hasCloser.getAndSet(true)) {
       return;
     }
-    try (var warning = engine.work.warnIfSlow(_ -> true)) {
+    try (var warning = engine.work.warnIfSlow((_, _) -> true)) {
       engine.draining.cancel(StopReason.CLOSED);
       Waits.awaitUninterruptibly(engine.drains.shutDown(), Waits.FOREVER_MS);
       engine.closing.cancel(StopReason.CLOSED);
-      engine.work.await(_ -> true, waitLimit);
+      engine.work.await((_, _) -> true, waitLimit);
     }
     boolean hasReleasedAll = awaitReleases();
     if (hasReleasedAll || !engine.exits.hasFailed()) {
@@ -122,7 +122,7 @@ final class Shutdown {
 
   /** Returns whether any lock is still held. */
   private boolean warnOfHeldLocks() {
-    List<Lease> working = engine.work.leases(_ -> true);
+    List<Lease> working = engine.work.leases((_, _) -> true);
     if (!working.isEmpty()) {
       String when =
           engine.exits.hasFailed()

@@ -3,7 +3,7 @@ package holdfast.internal;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import holdfast.HoldfastException;
-import holdfast.SessionLostException;
+import holdfast.LeaseLostException;
 import holdfast.Worker;
 import java.util.List;
 import java.util.Set;
@@ -26,7 +26,7 @@ final class Supervisor implements Worker {
   enum Kind {
     /** An observer or a watch continues during a drain, because a run may depend on it. */
     OBSERVER,
-    /** A candidate or a partition worker stops at once. */
+    /** A candidate, a reopening session or a partition worker stops at once. */
     HOLDER,
     /** It stops at once, and closing waits for {@link #endDrain}. */
     SCHEDULER
@@ -216,7 +216,7 @@ final class Supervisor implements Worker {
             : new HoldfastException("internal", description + " failed", cause);
     if (!(stopping.isCanceled() && error.code().equals("closed"))) {
       fatalError = error;
-      if (error instanceof SessionLostException) {
+      if (error instanceof LeaseLostException) {
         // The session has warned of its loss, after which programs usually open another.
         engine.log.info(description + " has ended with its session");
       } else {

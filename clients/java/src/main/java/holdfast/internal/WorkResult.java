@@ -1,11 +1,13 @@
 package holdfast.internal;
 
 import holdfast.HoldfastException;
+import holdfast.LeaseLostException;
 import holdfast.LockLostException;
 import holdfast.internal.StopReason.Loss;
 import java.io.InterruptedIOException;
 import java.net.SocketTimeoutException;
 import java.nio.channels.ClosedByInterruptException;
+import java.util.Arrays;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -41,8 +43,15 @@ record WorkResult<T extends @Nullable Object>(
         Causes.of(thrown)
             .anyMatch(cause ->
                 isInterrupt(cause)
+                    || repeatsLoss(cause)
                     || (cause instanceof HoldfastException e && e.code().equals(code)));
-    return isReaction && thrown.getSuppressed().length == 0 ? null : thrown;
+    boolean hasOtherErrors = !Arrays.stream(thrown.getSuppressed()).allMatch(this::repeatsLoss);
+    return isReaction && !hasOtherErrors ? null : thrown;
+  }
+
+  /** The loss of a session reaches the work from each lock that it uses or closes. */
+  private boolean repeatsLoss(Throwable error) {
+    return isLost() && error instanceof LeaseLostException;
   }
 
   /**

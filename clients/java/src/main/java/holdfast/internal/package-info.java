@@ -7,10 +7,10 @@
  * package, because their classes would otherwise have to be public.
  *
  * <ol>
- *   <li>Recipes: Candidate, DefaultClient, DefaultSession, ElectionRecipe, Handles, JobRecipe,
+ *   <li>Recipes: Candidate, DefaultClient, DefaultSession, ElectionRecipe, Handles, JobRecipe, JoinWarning,
  *       LazyResults, LeaderObserver, LockFactory, LockReader, LockRecipe, LockingRecipe,
- *       MultiLockRecipe, PartitionRecipe, PartitionSession, PartitionWorker, Recipe, RunAttempt,
- *       ScheduleRecipe, Scheduler, Supervisor, WatchEvents, WatchRecipe, Watcher
+ *       MultiLockRecipe, PartitionRecipe, PartitionSession, PartitionWorker, Recipe, ReopeningRecipe, Repeater, RunAttempt,
+ *       ScheduleRecipe, Scheduler, SessionWorker, Supervisor, WatchEvents, WatchRecipe, Watcher
  *   <li>Leases: Acquisition, Engine, Execution, ExitWatcher, GrantReport, GrantedLock, Holding,
  *       LateRenewalTimer, Lease, LeaseSignal, LockKeeper, Mode, Options, Proclaimer, QueueListenerCall,
  *       ReentryDetector, RenewalHints, Renewer, RunOutcome, RunningWork, ScheduleRegistry,
