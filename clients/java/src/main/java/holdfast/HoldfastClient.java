@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
@@ -122,6 +123,33 @@ public interface HoldfastClient extends AutoCloseable {
   LockWatch watchPrefix(String prefix);
 
   /**
+   * Opens a live view of the holders of one lock. It returns once the view has the current holders,
+   * and waits for them through an outage of any length.
+   *
+   * @throws HoldfastException after a denial, or if the client is closed
+   */
+  HolderView view(String name) throws InterruptedException;
+
+  /**
+   * Like {@link #view(String)}, and passes each change to a listener, in order and in a thread of
+   * its own. The first calls may precede the return of this method, so the listener also gets the
+   * view, which may be ahead of the change. Its exceptions are logged.
+   *
+   * <p>A slow listener does not delay the view. Once it is 1,000 changes behind, the changes of
+   * each holder are merged. Closing the view or the client discards the changes that it has not
+   * got.
+   */
+  HolderView view(String name, BiConsumer<? super ViewChange, ? super HolderView> listener)
+      throws InterruptedException;
+
+  /** Like {@link #view(String)}, for all locks whose names start with the prefix. */
+  HolderView viewPrefix(String prefix) throws InterruptedException;
+
+  /** Like {@link #view(String, BiConsumer)}, for all locks whose names start with the prefix. */
+  HolderView viewPrefix(String prefix, BiConsumer<? super ViewChange, ? super HolderView> listener)
+      throws InterruptedException;
+
+  /**
    * Returns whether a node of the cluster is ready, for a readiness probe. It asks the nodes for at
    * most three seconds, but returns false at once during a known outage, or if the client is
    * closed. It does not check the key.
@@ -132,7 +160,8 @@ public interface HoldfastClient extends AutoCloseable {
    * Closes the client, regardless of interrupts. It never hands over a lock under running work.
    *
    * <ol>
-   *   <li>Leaders, partitions and the work of reopening sessions are told to stop, and schedulers start no new run.
+   *   <li>Leaders, partitions and the work of reopening sessions are told to stop, and schedulers
+   *       start no new run.
    *   <li>Scheduled runs in progress finish, within any {@linkplain ScheduledJob#withDrain drain
    *       time}. The rest of the client keeps working meanwhile, because they may need it.
    *   <li>All waits fail with the code {@code closed}, and all other work is told to stop.

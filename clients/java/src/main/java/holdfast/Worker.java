@@ -3,8 +3,8 @@ package holdfast;
 import java.util.concurrent.CompletionStage;
 
 /**
- * A candidate, a reopening session, an observer, a watch, a scheduler or a partition worker. It runs in the background,
- * and keeps the JVM alive, until it or its client is closed.
+ * A candidate, a reopening session, an observer, a watch, a view, a scheduler or a partition
+ * worker. It runs in the background, and keeps the JVM alive, until it or its client is closed.
  *
  * <p>It outlasts outages, failed work and most denials. An error that no retry can fix ends it, and
  * goes to both the log and the error handler.
@@ -17,8 +17,9 @@ public interface Worker extends AutoCloseable {
   boolean isRunning();
 
   /**
-   * Starts no more work, and interrupts a leader, the work of a session, or the partitions. A scheduled run finishes,
-   * within any {@linkplain ScheduledJob#withDrain drain time}. This method does not wait.
+   * Starts no more work, and interrupts a leader, the work of a session, or the partitions. A
+   * scheduled run finishes, within any {@linkplain ScheduledJob#withDrain drain time}. This method
+   * does not wait.
    */
   void stop();
 

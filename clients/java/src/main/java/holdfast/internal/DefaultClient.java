@@ -1,13 +1,12 @@
 package holdfast.internal;
 
-import holdfast.ReopeningSession;
-
 import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import holdfast.DistributedLock;
 import holdfast.DistributedSemaphore;
 import holdfast.Election;
+import holdfast.HolderView;
 import holdfast.HoldfastClient;
 import holdfast.HoldfastSession;
 import holdfast.LockDetails;
@@ -15,12 +14,15 @@ import holdfast.LockSummary;
 import holdfast.LockWatch;
 import holdfast.MultiLock;
 import holdfast.PartitionGroup;
+import holdfast.ReopeningSession;
 import holdfast.RunOnceJob;
 import holdfast.ScheduledJob;
+import holdfast.ViewChange;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BiConsumer;
 
 /** Validates names, and creates the recipes with their defaults. */
 record DefaultClient(Engine engine) implements HoldfastClient {
@@ -111,12 +113,35 @@ record DefaultClient(Engine engine) implements HoldfastClient {
 
   @Override
   public LockWatch watch(String name) {
-    return new WatchRecipe(engine, new Watcher.Query("lock", Names.checkLock(name)));
+    return new WatchRecipe(engine, Watcher.Query.ofLock(name));
   }
 
   @Override
   public LockWatch watchPrefix(String prefix) {
-    return new WatchRecipe(engine, new Watcher.Query("prefix", Names.checkPrefix(prefix)));
+    return new WatchRecipe(engine, Watcher.Query.ofPrefix(prefix));
+  }
+
+  @Override
+  public HolderView view(String name) throws InterruptedException {
+    return DefaultView.open(engine, Watcher.Query.ofLock(name), /* listener= */ null);
+  }
+
+  @Override
+  public HolderView view(String name, BiConsumer<? super ViewChange, ? super HolderView> listener)
+      throws InterruptedException {
+    return DefaultView.open(engine, Watcher.Query.ofLock(name), requireNonNull(listener));
+  }
+
+  @Override
+  public HolderView viewPrefix(String prefix) throws InterruptedException {
+    return DefaultView.open(engine, Watcher.Query.ofPrefix(prefix), /* listener= */ null);
+  }
+
+  @Override
+  public HolderView viewPrefix(
+      String prefix, BiConsumer<? super ViewChange, ? super HolderView> listener)
+      throws InterruptedException {
+    return DefaultView.open(engine, Watcher.Query.ofPrefix(prefix), requireNonNull(listener));
   }
 
   @Override

@@ -24,7 +24,7 @@ final class Supervisor implements Worker {
 
   /** Decides when closing the client stops a worker. */
   enum Kind {
-    /** An observer or a watch continues during a drain, because a run may depend on it. */
+    /** An observer, a watch or a view continues during a drain, because a run may depend on it. */
     OBSERVER,
     /** A candidate, a reopening session or a partition worker stops at once. */
     HOLDER,
@@ -50,6 +50,7 @@ final class Supervisor implements Worker {
   private final CompletableFuture<Void> ended = new CompletableFuture<>();
   private final CompletableFuture<Void> termination = new CompletableFuture<>();
   private volatile @Nullable HoldfastException fatalError;
+  private volatile @Nullable SessionKeeper session;
   private volatile boolean lacksThreads;
   private Registration lifetime = Registration.NONE;
   private Registration drain = Registration.NONE;
@@ -89,6 +90,12 @@ final class Supervisor implements Worker {
       lifetime.close();
       throw e;
     }
+  }
+
+  /** Makes all work in a session, in whichever thread, stop and count as the worker's own. */
+  void adopt(SessionKeeper opened) {
+    session = opened;
+    opened.signal.stop.follow(stopping);
   }
 
   /** Lets closing go on to stop all other work. */
@@ -268,7 +275,9 @@ final class Supervisor implements Worker {
     }
   }
 
-  /** Calls the listener of an observer or a watch in this thread, and reports its failure. */
+  /**
+   * Calls the listener of an observer, a watch or a view in this thread, and reports its failure.
+   */
   <T> void callListener(Consumer<? super T> listener, T item) {
     try {
       listener.accept(item);
@@ -348,7 +357,7 @@ final class Supervisor implements Worker {
     return termination.thenRun(this::throwFatalError);
   }
 
-  private void throwFatalError() {
+  void throwFatalError() {
     HoldfastException error = fatalError;
     if (error != null) {
       throw error;
@@ -358,19 +367,25 @@ final class Supervisor implements Worker {
   @Override
   public void close() {
     stop();
-    if (ownThreads.contains(Thread.currentThread())) {
+    SessionKeeper own = session;
+    if (ownThreads.contains(Thread.currentThread()) || (own != null && Execution.isInWorkOf(own))) {
       return;
     }
-    try (var warning = engine.work.warnIfSlow(ownThreads::contains)) {
+    try (var warning = engine.work.warnIfSlow(this::isOwnWork)) {
       if (kind == Kind.SCHEDULER) {
         Waits.awaitUninterruptibly(drained, Waits.FOREVER_MS);
       }
-      engine.work.await(ownThreads::contains, engine.terminated);
+      engine.work.await(this::isOwnWork, engine.terminated);
     }
     // No lock depends on the rest, and an error handler may be waiting for this thread.
     if (!Waits.awaitUninterruptibly(ended, engine.timeoutMs)) {
       warn("its error handler, or work that has lost its lock, has not returned");
     }
+  }
+
+  private boolean isOwnWork(LeaseSignal signal, Thread thread) {
+    SessionKeeper own = session;
+    return ownThreads.contains(thread) || (own != null && signal.scope == own.signal.stop);
   }
 
   @Override

@@ -42,6 +42,9 @@ record WatchRecipe(Engine engine, Watcher.Query query, String after, Options opt
   public Worker start(Consumer<? super WatchEvent> listener) {
     String description = "watch of %s \"%s\"".formatted(query.kind(), query.name());
     var supervisor = new Supervisor(engine, Supervisor.Kind.OBSERVER, description, options);
-    return supervisor.start(new Watcher(supervisor, query, after, requireNonNull(listener))::run);
+    return supervisor.start(
+        new Watcher(
+                supervisor, query, after, requireNonNull(listener), /* onStreamFailure= */ () -> {})
+            ::run);
   }
 }

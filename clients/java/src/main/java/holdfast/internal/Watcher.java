@@ -25,8 +25,12 @@ final class Watcher {
    * @param kind {@code lock} or {@code prefix}
    */
   record Query(String kind, String name, boolean includesState) {
-    Query(String kind, String name) {
-      this(kind, name, /* includesState= */ true);
+    static Query ofLock(String name) {
+      return new Query("lock", Names.checkLock(name), /* includesState= */ true);
+    }
+
+    static Query ofPrefix(String prefix) {
+      return new Query("prefix", Names.checkPrefix(prefix), /* includesState= */ true);
     }
 
     Request toRequest(String cursor) {
@@ -40,6 +44,7 @@ final class Watcher {
   private final Router router;
   private final Query query;
   private final Consumer<? super WatchEvent> listener;
+  private final Runnable onStreamFailure;
   private Interruption interruption = new Interruption();
   private String cursor;
   private boolean hasStarted;
@@ -54,10 +59,16 @@ final class Watcher {
     boolean isReported;
   }
 
-  Watcher(Supervisor supervisor, Query query, String after, Consumer<? super WatchEvent> listener) {
+  Watcher(
+      Supervisor supervisor,
+      Query query,
+      String after,
+      Consumer<? super WatchEvent> listener,
+      Runnable onStreamFailure) {
     this.supervisor = supervisor;
     this.query = query;
     this.listener = listener;
+    this.onStreamFailure = onStreamFailure;
     cursor = after;
     engine = supervisor.engine;
     router = engine.transport.router;
@@ -70,6 +81,7 @@ final class Watcher {
         follow(pool);
       } catch (StreamException e) {
         if (!supervisor.stopping.isCanceled()) {
+          onStreamFailure.run();
           handleFailure(pool, e.failure);
         }
       }

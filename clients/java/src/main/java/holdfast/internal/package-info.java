@@ -7,20 +7,23 @@
  * package, because their classes would otherwise have to be public.
  *
  * <ol>
- *   <li>Recipes: Candidate, DefaultClient, DefaultSession, ElectionRecipe, Handles, JobRecipe, JoinWarning,
- *       LazyResults, LeaderObserver, LockFactory, LockReader, LockRecipe, LockingRecipe,
- *       MultiLockRecipe, PartitionRecipe, PartitionSession, PartitionWorker, Recipe, ReopeningRecipe, Repeater, RunAttempt,
- *       ScheduleRecipe, Scheduler, SessionWorker, Supervisor, WatchEvents, WatchRecipe, Watcher
+ *   <li>Recipes: Candidate, ChangeQueue, DefaultClient, DefaultSession, DefaultView,
+ *       ElectionRecipe, Handles, HolderChange, HolderTable, JobRecipe, JoinWarning, LazyResults,
+ *       LeaderObserver, LockFactory, LockReader, LockRecipe, LockingRecipe, MultiLockRecipe,
+ *       PartitionRecipe, PartitionSession, PartitionWorker, Recipe, ReopeningRecipe, Repeater,
+ *       RunAttempt, ScheduleRecipe, Scheduler, SessionWorker, Supervisor, WatchEvents, WatchRecipe,
+ *       Watcher
  *   <li>Leases: Acquisition, Engine, Execution, ExitWatcher, GrantReport, GrantedLock, Holding,
- *       LateRenewalTimer, Lease, LeaseSignal, LockKeeper, Mode, Options, Proclaimer, QueueListenerCall,
- *       ReentryDetector, RenewalHints, Renewer, RunOutcome, RunningWork, ScheduleRegistry,
- *       SessionKeeper, Shutdown, TakenLocks, Validity, WorkResult
+ *       LateRenewalTimer, Lease, LeaseSignal, LockKeeper, Mode, Options, Proclaimer,
+ *       QueueListenerCall, ReentryDetector, RenewalHints, Renewer, RunOutcome, RunningWork,
+ *       ScheduleRegistry, SessionKeeper, Shutdown, TakenLocks, Validity, WorkResult
  *   <li>Calls: Attempt, AttemptResult, Call, EventParser, FailedReply, Failures, Lane, Monitor,
  *       NoticeStream, Reachability, RejectionException, Request, Response, ResponseTimes, Router,
  *       StreamException, StreamReader, Throttle, Transport
  *   <li>Connections: Connection, Dialer, HttpReply, Pool, Resolver, ResponseTooLargeException
  *   <li>Settings: AccessKey, Certificates, ClientCertificate, Credential, Der, Endpoint,
- *       ExtraHeaders, Metadata, Names, Option, PrivateKeys, Reloader, SettingFile, Settings, SuppliedKey, Tls
+ *       ExtraHeaders, Metadata, Names, Option, PrivateKeys, Reloader, SettingFile, Settings,
+ *       SuppliedKey, Tls
  *   <li>Base: Activities, Backoff, Cancellation, Causes, Clock, EventLoop, Json, ListenerQueue,
  *       Log, Mailbox, Printable, Priority, Registration, StopReason, Threads, Waits
  * </ol>
