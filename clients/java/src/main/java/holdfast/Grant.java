@@ -39,8 +39,9 @@ public interface Grant extends StopSignal {
    * example to announce that the holder is ready or draining. Of concurrent calls, the last one
    * prevails. A {@link Leadership} keeps its value, unless the metadata has a field {@code value}.
    *
-   * <p>It works for as long as the lock is held, even if the work was told to stop and its interrupt
-   * is pending.
+   * <p>It works for as long as the lock is held, even if the work was told to stop and its
+   * interrupt is pending. A revoked lock is held until its holder has stopped, or until its
+   * deadline.
    *
    * @throws IllegalArgumentException if the metadata is invalid or too large
    * @throws LockLostException if the lock is lost

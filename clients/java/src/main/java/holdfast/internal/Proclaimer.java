@@ -1,6 +1,9 @@
 package holdfast.internal;
 
+import static java.util.Objects.requireNonNull;
+
 import holdfast.StopSignal;
+import holdfast.internal.StopReason.Loss;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.UnaryOperator;
 
@@ -47,20 +50,28 @@ final class Proclaimer {
 
   private void send(Update update, StopSignal signal) throws InterruptedException {
     Json fields = new Json().put("metadata", update.metadata.json).put("revision", update.revision);
-    try {
-      engine.call(lock.request("proclaim", fields), lease.end);
+    var ended = new Cancellation();
+    try (var listening = lease.end.onCancel(why -> cancelUnlessRevoked(ended, why))) {
+      engine.call(lock.request("proclaim", fields), ended);
     } catch (RejectionException e) {
       if (e.endsLease()) {
         lease.lose(e.endedBy, e.detail);
         signal.ensureActive();
       }
-      boolean wasOvertaken =
-          e.code().equals("revision_stale") && latest.get().revision > update.revision;
+      long latestRevision = requireNonNull(latest.get()).revision;
+      boolean wasOvertaken = e.code().equals("revision_stale") && latestRevision > update.revision;
       if (!wasOvertaken) {
         // The next change must not build on fields that the cluster has rejected.
         latest.compareAndSet(update, update.undone());
         throw e;
       }
+    }
+  }
+
+  /** A revoked grant lasts until its holder has stopped, but not beyond its deadline. */
+  private void cancelUnlessRevoked(Cancellation ended, StopReason why) {
+    if (!(why instanceof Loss loss && loss.isRevocation() && lease.remainingMs() > 0)) {
+      ended.cancel(why);
     }
   }
 }
