@@ -1,7 +1,7 @@
 import holdfast.DistributedLock;
-import holdfast.Grant;
 import holdfast.HoldfastClient;
 import holdfast.HoldfastSession;
+import holdfast.StopSignal;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -68,6 +68,8 @@ record Ending(
   private void start() {
     switch (holder) {
       case "leader" -> client.election(name).withTtl(TTL).start(this::work);
+      case "member" ->
+          client.reopeningSession().withTtl(TTL).withMember(name).start(this::work);
       case "schedule" ->
           client
               .scheduledJob(name, "@every 1h")
@@ -90,7 +92,7 @@ record Ending(
             }));
   }
 
-  private void work(Grant grant) {
+  private void work(StopSignal signal) {
     if (ending.equals("installed-handler")) {
       Runtime.getRuntime().addShutdownHook(new Thread(this::closeAndRecord));
     }
@@ -110,8 +112,8 @@ record Ending(
       default -> {}
     }
     if (kindOfWork.equals("obeys")) {
-      waitUntil(() -> exists("unblock") || !grant.isActive());
-      if (!grant.isActive()) {
+      waitUntil(() -> exists("unblock") || !signal.isActive());
+      if (!signal.isActive()) {
         record("stopping");
       }
     }

@@ -15,7 +15,9 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 
 /**
  * Connects the client to the conformance driver, whose protocol is in
@@ -27,7 +29,8 @@ final class ConformanceAdapter {
 
   private final Map<String, HoldfastClient> clients = new HashMap<>();
   private final Map<String, ConformanceCell> cells = new HashMap<>();
-  private final Map<List<String>, CompletableFuture<HoldfastSession>> sessions = new HashMap<>();
+  private final Map<List<String>, CompletableFuture<HoldfastSession>> sessions =
+      new ConcurrentHashMap<>();
   private final AtomicLong clockShiftMs = new AtomicLong();
 
   public static void main(String[] args) throws IOException {
@@ -52,7 +55,10 @@ final class ConformanceAdapter {
                     "withLocks",
                     "observe",
                     "watch",
-                    "listener")));
+                    "listener",
+                    "runInSession",
+                    "setMetadata",
+                    "view")));
     var adapter = new ConformanceAdapter();
     var input = new BufferedReader(new InputStreamReader(System.in, UTF_8));
     input.lines().map(Json::parse).forEach(adapter::obey);
@@ -80,9 +86,12 @@ final class ConformanceAdapter {
     try {
       HoldfastClient client =
           clients.computeIfAbsent(start.text("endpoint"), endpoint -> newClient(start));
+      boolean joinsSession = start.has("session") && !start.text("recipe").equals("runInSession");
+      Consumer<HoldfastSession> share =
+          session -> sessions.put(sessionKey(start), CompletableFuture.completedFuture(session));
       var cell =
           new ConformanceCell(
-              client, start.has("session") ? sessionFor(client, start) : null, start);
+              client, joinsSession ? sessionFor(client, start) : null, share, start);
       cells.put(start.text("cell"), cell);
       new Thread(cell::run).start();
     } catch (IllegalArgumentException e) {
@@ -95,11 +104,14 @@ final class ConformanceAdapter {
     }
   }
 
+  private static List<String> sessionKey(Json start) {
+    return List.of(start.text("endpoint"), start.text("session"));
+  }
+
   /** Opens one session for all cells of a client that name it. */
   private CompletableFuture<HoldfastSession> sessionFor(HoldfastClient client, Json start) {
     var session = new CompletableFuture<HoldfastSession>();
-    var earlier =
-        sessions.putIfAbsent(List.of(start.text("endpoint"), start.text("session")), session);
+    var earlier = sessions.putIfAbsent(sessionKey(start), session);
     if (earlier != null) {
       return earlier;
     }

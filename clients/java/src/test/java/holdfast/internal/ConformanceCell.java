@@ -6,12 +6,14 @@ import holdfast.DistributedLock;
 import holdfast.Election;
 import holdfast.Grant;
 import holdfast.HeldLock;
+import holdfast.HolderView;
 import holdfast.HoldfastClient;
 import holdfast.HoldfastException;
 import holdfast.HoldfastSession;
 import holdfast.Leader;
+import holdfast.Leadership;
+import holdfast.LeaseLostException;
 import holdfast.LockDetails;
-import holdfast.LockLostException;
 import holdfast.LockSummary;
 import holdfast.LockSummary.Contender;
 import holdfast.LockWatch;
@@ -19,10 +21,12 @@ import holdfast.MultiGrant;
 import holdfast.Partition;
 import holdfast.PartitionGroup;
 import holdfast.QueuePosition;
+import holdfast.ReopeningSession;
 import holdfast.RunMissedException;
 import holdfast.RunOnceJob;
 import holdfast.ScheduledJob;
 import holdfast.ScheduledRun;
+import holdfast.StopSignal;
 import holdfast.Worker;
 import java.time.DateTimeException;
 import java.time.Duration;
@@ -37,15 +41,20 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.function.BiFunction;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** One cell of the conformance suite: a recipe, and the calls of its work. */
 final class ConformanceCell {
   /** A call of the work, and the commands that its own thread must obey. */
-  private record Running(Grant grant, BlockingQueue<Json> commands) {}
+  private record Running(StopSignal signal, BlockingQueue<Json> commands) {}
 
   private final HoldfastClient client;
   private final @Nullable CompletableFuture<HoldfastSession> opening;
+
+  /** Lets other cells use a session of {@code runInSession}. */
+  private final Consumer<HoldfastSession> share;
+
   private final Json start;
   private final String name;
   private final Duration ttl;
@@ -57,7 +66,11 @@ final class ConformanceCell {
   private final CompletableFuture<Worker> worker = new CompletableFuture<>();
 
   ConformanceCell(
-      HoldfastClient client, @Nullable CompletableFuture<HoldfastSession> opening, Json start) {
+      HoldfastClient client,
+      @Nullable CompletableFuture<HoldfastSession> opening,
+      Consumer<HoldfastSession> share,
+      Json start) {
+    this.share = share;
     this.opening = opening;
     this.client = client;
     this.start = start;
@@ -85,6 +98,8 @@ final class ConformanceCell {
             time(client.job(name).withTtl(ttl), "maxHoldMs", RunOnceJob::withMaxHold)
                 .runOnce("only", this::work);
         case "lead" -> await(election().start(this::work));
+        case "runInSession" -> await(reopeningSession().start(this::workInSession));
+        case "view" -> view();
         case "inspect" -> reportLocks(List.of(describe(client.inspect(name))));
         case "list" ->
             reportLocks(client.list(name).stream().map(ConformanceCell::summarize).toList());
@@ -106,12 +121,15 @@ final class ConformanceCell {
       case "stop" -> worker.join().stop();
       case "close" -> new Thread(() -> closeClient(command)).start();
       case "closeSession" -> new Thread(this::closeSession).start();
+      case "setMetadata", "proclaim" -> new Thread(() -> update(command)).start();
       case "check" -> {
         if (isListener()) {
           new Thread(this::reportReachability).start();
+        } else if (worker.getNow(null) instanceof HolderView view) {
+          report("viewed", ConformanceView.describe(view));
         } else {
-          Grant grant = addressee(command).grant();
-          report("checked", about(grant).put("held", grant.isActive()));
+          StopSignal signal = addressee(command).signal();
+          report("checked", about(signal).put("held", signal.isActive()));
         }
       }
       default -> addressee(command).commands().add(command);
@@ -141,6 +159,32 @@ final class ConformanceCell {
   private LockWatch watch() {
     LockWatch watch = start.isTrue("prefix") ? client.watchPrefix(name) : client.watch(name);
     return start.has("after") ? watch.withAfter(start.text("after")) : watch;
+  }
+
+  private void view() throws InterruptedException {
+    HolderView view = ConformanceView.open(client, start);
+    worker.complete(view);
+    report("viewing", new Json());
+    view.await();
+  }
+
+  private void update(Json command) {
+    Grant grant = (Grant) addressee(command).signal();
+    String code = null;
+    try {
+      if (command.has("value")) {
+        ((Leadership) grant).proclaim(command.text("value"));
+      } else {
+        grant.setMetadata(command.object("metadata").toMap());
+      }
+    } catch (HoldfastException e) {
+      code = e.code();
+    } catch (IllegalArgumentException _) {
+      code = "invalid_option";
+    } catch (InterruptedException e) {
+      throw new IllegalStateException(e);
+    }
+    report("updated", new Json().put("code", code));
   }
 
   private void tryLock() throws InterruptedException {
@@ -222,17 +266,27 @@ final class ConformanceCell {
     work(grant, new Json());
   }
 
-  /** Learns only from the interrupt that it must stop. */
   private void work(Grant grant, Json startFields) throws InterruptedException {
-    BlockingQueue<Json> commands = reportStart(grant, startFields);
+    obeyThroughStop(grant, reportStart(grant, startFields));
+  }
+
+  private void workInSession(HoldfastSession session) throws InterruptedException {
+    share.accept(session);
+    StopSignal checked = start.isTrue("member") ? session.member() : session;
+    obeyThroughStop(session, reportStart(checked, new Json().put("session", session.id())));
+  }
+
+  /** Learns only from the interrupt that it must stop. */
+  private void obeyThroughStop(StopSignal signal, BlockingQueue<Json> commands)
+      throws InterruptedException {
     try {
       obeyUntilEnd(commands);
     } catch (InterruptedException interrupt) {
       try {
-        grant.ensureActive();
+        signal.ensureActive();
         throw new IllegalStateException("active work was interrupted", interrupt);
       } catch (HoldfastException reason) {
-        reportStop(grant, reason);
+        reportStop(signal, reason);
       }
       obeyUntilEnd(commands);
     }
@@ -285,6 +339,17 @@ final class ConformanceCell {
     return time(election, "maxHoldMs", Election::withMaxHold);
   }
 
+  private ReopeningSession reopeningSession() {
+    ReopeningSession session = client.reopeningSession().withTtl(ttl);
+    if (start.isTrue("member")) {
+      session = session.withMember(name);
+    }
+    if (start.has("metadata")) {
+      session = session.withMetadata(start.object("metadata").toMap());
+    }
+    return session.withErrorHandler(this::reportError);
+  }
+
   private ScheduledJob scheduledJob() {
     ScheduledJob job = client.scheduledJob(name, start.text("cron"));
     if (start.has("timeZone")) {
@@ -321,13 +386,16 @@ final class ConformanceCell {
     return start.has(field) ? with.apply(recipe, (int) start.number(field)) : recipe;
   }
 
-  private BlockingQueue<Json> reportStart(Grant grant, Json fields) {
+  private BlockingQueue<Json> reportStart(StopSignal signal, Json fields) {
     BlockingQueue<Json> commands = new LinkedBlockingQueue<>();
-    works.put(hasManyWorks ? grant.token() : 0, new Running(grant, commands));
-    fields.put("token", grant.token()).put("sequence", grant.sequence());
-    if (grant instanceof Partition partition) {
+    works.put(hasManyWorks ? tokenOf(signal) : 0, new Running(signal, commands));
+    fields.put("token", tokenOf(signal));
+    if (signal instanceof Grant grant) {
+      fields.put("sequence", grant.sequence());
+    }
+    if (signal instanceof Partition partition) {
       fields.put("partition", partition.partitionName());
-    } else if (hasManyWorks && grant instanceof ScheduledRun run) {
+    } else if (hasManyWorks && signal instanceof ScheduledRun run) {
       fields
           .put("run", run.runName())
           .put("attempt", run.attempt())
@@ -337,17 +405,26 @@ final class ConformanceCell {
     return commands;
   }
 
-  private void reportStop(Grant grant, HoldfastException reason) {
-    String endedBy = reason instanceof LockLostException lost ? lost.endedBy().orElse(null) : null;
-    report("stopped", about(grant).put("code", reason.code()).put("endedBy", endedBy));
+  private void reportStop(StopSignal signal, HoldfastException reason) {
+    Json fields = about(signal).put("code", reason.code()).put("endedBy", null);
+    if (reason instanceof LeaseLostException lost) {
+      // The signal of a lost session has the code session_ended, but the protocol has one for all
+      // losses.
+      fields.put("code", "lock_lost").put("endedBy", lost.endedBy().orElse(null));
+    }
+    report("stopped", fields);
   }
 
   private void reportError(HoldfastException error) {
     report("error", describe(error));
   }
 
-  private Json about(Grant grant) {
-    return hasManyWorks ? new Json().put("token", grant.token()) : new Json();
+  private Json about(StopSignal signal) {
+    return hasManyWorks ? new Json().put("token", tokenOf(signal)) : new Json();
+  }
+
+  private static long tokenOf(StopSignal signal) {
+    return signal instanceof Grant grant ? grant.token() : 0;
   }
 
   private static Json describe(LockDetails lock) {
