@@ -8,8 +8,6 @@ import java.util.Collection;
 
 /** Creates the recipes that both a client and a session have. */
 record LockFactory(Engine engine, Options defaults) {
-  private static final int LOCKS_MAX = 64;
-
   DistributedLock mutex(String name) {
     return new LockRecipe(engine, Names.checkLock(name), Mode.EXCLUSIVE, defaults);
   }
@@ -24,7 +22,7 @@ record LockFactory(Engine engine, Options defaults) {
   }
 
   MultiLock multiLock(Collection<String> names) {
-    return new MultiLockRecipe(engine, Names.checkList("lock", names, LOCKS_MAX), defaults);
+    return new MultiLockRecipe(engine, Names.checkMultiLock(names), defaults);
   }
 
   Election election(String name) {

@@ -8,15 +8,24 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 
-/** Validates names, and encodes them for URLs. */
-final class Names {
+/**
+ * Validates names, and encodes them for URLs. It is public only for the stubs in {@link
+ * holdfast.testing}.
+ */
+public final class Names {
+  private static final int LOCKS_MAX = 64;
+
   private Names() {}
 
-  static String checkLock(String name) {
+  public static String checkLock(String name) {
     if (name.equals(".") || name.equals("..")) {
       throw new IllegalArgumentException("invalid name: it cannot be \".\" or \"..\"");
     }
     return check("name", name, 512);
+  }
+
+  public static List<String> checkMultiLock(Collection<String> names) {
+    return checkList("lock", names, LOCKS_MAX);
   }
 
   static String checkPrefix(String prefix) {

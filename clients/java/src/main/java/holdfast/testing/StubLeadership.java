@@ -1,7 +1,11 @@
 package holdfast.testing;
 
+import static java.util.Objects.requireNonNull;
+
 import holdfast.Leadership;
+import holdfast.internal.Metadata;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
 
 /** A leadership term. */
@@ -20,6 +24,13 @@ public final class StubLeadership extends StubLock implements Leadership {
 
   @Override
   public void proclaim(String value) {
+    requireNonNull(value);
+    changeMetadata(latest -> latest.withValue(value));
     values.add(value);
+  }
+
+  @Override
+  public void setMetadata(Map<String, ?> fields) {
+    changeMetadata(Metadata.of(fields)::keepingValueOf);
   }
 }

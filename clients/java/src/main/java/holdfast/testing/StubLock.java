@@ -1,35 +1,32 @@
 package holdfast.testing;
 
-import holdfast.internal.Metadata;
-import java.util.Map;
-import java.util.function.UnaryOperator;
-import java.util.concurrent.atomic.AtomicReference;
-import org.jspecify.annotations.Nullable;
-
 import holdfast.HeldLock;
 import holdfast.HoldfastException;
 import holdfast.LockLostException;
-import java.util.Queue;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.CountDownLatch;
+import holdfast.internal.Metadata;
+import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An exclusive lock that is held until the test ends it. It interrupts no thread, and runs
- * callbacks in the thread that stops it.
+ * callbacks in the thread that stops it. Like a real lock, it rejects invalid metadata, and any
+ * update after a loss or a release.
  */
 public class StubLock implements HeldLock {
+  /** Fires when the work must stop. The lock may still be held. */
+  final StubSignal stop = new StubSignal();
+
+  /** Fires when the lock is lost or released. */
+  private final StubSignal end = new StubSignal();
+
   private final String lockName;
   private final long token;
-  private final CompletableFuture<Supplier<HoldfastException>> reason = new CompletableFuture<>();
-  private final CountDownLatch stopped = new CountDownLatch(1);
-  private final Queue<Consumer<? super HoldfastException>> callbacks =
-      new ConcurrentLinkedQueue<>();
   private final AtomicBoolean isClosed = new AtomicBoolean();
-  private final AtomicReference<Metadata> metadata = new AtomicReference<>(Metadata.EMPTY);
+  private volatile Metadata metadata = Metadata.EMPTY;
 
   /** Creates a held lock. */
   public StubLock(String lockName, long token) {
@@ -37,14 +34,14 @@ public class StubLock implements HeldLock {
     this.token = token;
   }
 
-  /** Tells the work to stop, as a revocation does. */
+  /** Loses the lock with the cause {@code revoked}, which tells the work to stop. */
   public void lose() {
-    signal(() -> new LockLostException(lockName, "revoked", "the test has revoked it"));
+    end(() -> new LockLostException(lockName, "revoked", "the test has revoked it"));
   }
 
   /** Tells the work to stop, as closing the client does. */
   public void stop() {
-    signal(() -> new HoldfastException("closed", "the test has stopped the work"));
+    stop.fire(StubSignal.STOPPED);
   }
 
   /** Returns whether {@link #close} was called. */
@@ -54,7 +51,7 @@ public class StubLock implements HeldLock {
 
   /** Returns the latest metadata, as other clients would read it. */
   public Map<String, @Nullable Object> metadata() {
-    return metadata.get().toMap();
+    return metadata.toMap();
   }
 
   @Override
@@ -79,58 +76,45 @@ public class StubLock implements HeldLock {
 
   @Override
   public void setMetadata(Map<String, ?> fields) {
-    changeMetadata(_ -> Metadata.of(fields));
-  }
-
-  void changeMetadata(UnaryOperator<Metadata> change) {
-    metadata.updateAndGet(change);
+    Metadata replacement = Metadata.of(fields);
+    changeMetadata(_ -> replacement);
   }
 
   @Override
   public boolean isActive() {
-    return !reason.isDone();
+    return stop.isActive();
   }
 
   @Override
   public void ensureActive() {
-    if (reason.isDone()) {
-      throw reason.join().get();
-    }
+    stop.ensureActive();
   }
 
   @Override
   public void awaitStop() throws InterruptedException {
-    stopped.await();
+    stop.awaitStop();
   }
 
   @Override
   public void onStop(Consumer<? super HoldfastException> callback) {
-    callbacks.add(callback);
-    if (reason.isDone()) {
-      runCallbacks();
-    }
+    stop.onStop(callback);
   }
 
   @Override
   public void close() {
-    signal(() -> new HoldfastException("released", "the lock is released"));
-    if (!isClosed.getAndSet(true) && reason.join().get() instanceof LockLostException lost) {
-      throw lost;
+    end(StubSignal.RELEASED);
+    if (!isClosed.getAndSet(true)) {
+      end.throwIfLost();
     }
   }
 
-  private void signal(Supplier<HoldfastException> why) {
-    reason.complete(why);
-    stopped.countDown();
-    runCallbacks();
+  synchronized void changeMetadata(UnaryOperator<Metadata> change) {
+    end.ensureActive();
+    metadata = change.apply(metadata);
   }
 
-  private void runCallbacks() {
-    HoldfastException why = reason.join().get();
-    for (var callback = callbacks.poll(); callback != null; callback = callbacks.poll()) {
-      if (!why.code().equals("released")) {
-        callback.accept(why);
-      }
-    }
+  void end(Supplier<HoldfastException> why) {
+    end.fire(why);
+    stop.fire(why);
   }
 }

@@ -1,4 +1,4 @@
-/** Grants for the unit tests of work. They need no cluster, and protect nothing. */
+/** Grants and sessions for the unit tests of work. They need no cluster, and protect nothing. */
 @NullMarked
 package holdfast.testing;
 
