@@ -84,6 +84,7 @@ t.test('the programs run', { ...options }, async (t) => {
   const { child, nextLine } = startProgram(t, [...command, 'Guide'], env)
   let missing = ['importing a.csv', 'leader: 10.0.0.7', 'announcing', 'report for', 'shard 11']
   missing.push('indexing with fencing token', 'indexers/10.0.0.8 is in zone b')
+  missing.push('workers/a has joined, and the group has 1')
   missing.push('discarding the known state', 'held imports/prices', 'reachable: true', '2 waits, 2 holds, 1 loss')
   const exit = once(child, 'exit')
   for (let line = await nextLine(); line !== null; line = await nextLine()) {

@@ -1,7 +1,9 @@
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import holdfast.*;
 import holdfast.testing.StubLock;
+import holdfast.testing.StubSession;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -10,6 +12,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import org.junit.jupiter.api.Test;
 
 /** Calls the methods of the guide, which the test inserts. Its workers run until stdin ends. With an argument, it crashes. */
@@ -57,6 +61,7 @@ public class Guide {
       run();
     }
     new Guide().lostLockStopsTheWork();
+    new Guide().lostSessionStopsTheMember();
     printMetrics();
     try (var client = HoldfastClient.create()) {
       HeldLock prices = client.mutex("imports/prices").acquire();
@@ -67,6 +72,8 @@ public class Guide {
         printIndexers(client);
       }
       campaign(client, "10.0.0.7");
+      followWorkers(client);
+      join(client, "a", "10.0.0.7");
       startJobs(client);
       // THE SCHEDULE
       System.in.readAllBytes();
