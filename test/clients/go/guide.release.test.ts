@@ -51,6 +51,7 @@ t.test('the functions run, and gocron executes each run once', { ...options }, a
     'partitions: context canceled',
     'runs with the locker: 3',
     'session: <nil>',
+    'view of a member: context canceled',
     'watch: context canceled',
     'indexers/10.0.0.8 has the metadata {"zone":"b"}',
     'ready while open: 200',

@@ -30,6 +30,7 @@ func main() {
 	fmt.Println("session:", untilLogged(client, func(ctx context.Context, client *holdfast.Client) error {
 		return index(ctx, client, "10.0.0.7")
 	}, "indexing with fencing token"))
+	fmt.Println("view of a member:", viewMember(client))
 	lock := must(client.Acquire(context.Background(), "indexers/10.0.0.8", holdfast.Metadata(map[string]string{"zone": "b"})))
 	fmt.Println("watch:", errors.Unwrap(untilLogged(client, followIndexers, "indexers: [indexers/10.0.0.8]")))
 	log.SetOutput(os.Stdout)
@@ -38,6 +39,19 @@ func main() {
 	check(lock.Release())
 	check(client.Close())
 	printMetrics()
+}
+
+// viewMember runs a member until a view shows that it is ready.
+func viewMember(client *holdfast.Client) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	left := make(chan error)
+	go func() { left <- join(ctx, client, "10.0.0.7") }()
+	err := untilLogged(client, logWorkers, `workers/10.0.0.7 {"state":"ready"}`)
+	cancel()
+	if err := <-left; !errors.Is(err, context.Canceled) {
+		log.Fatal("the member has ended with ", err)
+	}
+	return err
 }
 
 // printMetrics releases one lock and loses another, and prints what the client's server reports.
