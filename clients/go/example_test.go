@@ -192,6 +192,48 @@ func ExampleStub() {
 	// context canceled
 }
 
+func ExampleStub_Session() {
+	work := func(ctx context.Context, session *holdfast.Session) error {
+		return session.Member().SetMetadata(ctx, map[string]string{"state": "ready"})
+	}
+
+	stub := holdfast.Stub{Name: "workers/a", OnSetMetadata: func(metadata any) { fmt.Println(metadata) }}
+	session, lose := stub.Session(context.Background())
+	fmt.Println(work(session.Context(), session))
+	lose()
+	fmt.Println(errors.Is(work(session.Context(), session), holdfast.ErrSessionLost))
+	// Output:
+	// map[state:ready]
+	// <nil>
+	// true
+}
+
+func ExampleClient_RunInSession() {
+	// This process joins a group, and campaigns for as long as it is a member.
+	err := client.RunInSession(ctx, func(ctx context.Context, session *holdfast.Session) error {
+		return session.Lead(ctx, "primary", func(ctx context.Context, lock *holdfast.Lock) error {
+			return write(ctx, lock.Token())
+		})
+	}, holdfast.Member("workers/a"), holdfast.Metadata(map[string]string{"address": "10.0.0.7:8080"}))
+	if err != nil {
+		log.Print(err)
+	}
+}
+
+func ExampleClient_ViewPrefix() {
+	view, err := client.ViewPrefix(ctx, "workers/", func(change holdfast.ViewChange, _ *holdfast.HolderView) {
+		log.Print(change.Type, " ", change.Holder.Lock)
+	})
+	if err != nil {
+		log.Print(err)
+		return
+	}
+	defer view.Close()
+	for holder := range view.Holders().All() {
+		log.Printf("%s has the metadata %s", holder.Lock, holder.Metadata)
+	}
+}
+
 func ExampleSemaphore() {
 	export := func(ctx context.Context, lock *holdfast.Lock) error { return write(ctx, lock.Token()) }
 	// At most three exports run at a time.

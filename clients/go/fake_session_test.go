@@ -3,7 +3,9 @@ package holdfast
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -11,7 +13,7 @@ import (
 	"time"
 )
 
-// A fakeSession makes a fakeCluster serve one session with any number of locks.
+// A fakeSession makes a fakeCluster serve one session at a time with any number of locks.
 type fakeSession struct {
 	mu sync.Mutex
 	fakeSessionState
@@ -22,6 +24,7 @@ type fakeSessionState struct {
 	// without the mutex, and after does the same once the request has taken effect.
 	before, after func(action string) int
 
+	opened              int // the number in the ID, which changes only after a close
 	ttl                 millis
 	actions             []string
 	holds               map[string]fakeHold // by lock
@@ -40,11 +43,16 @@ type fakeHold struct {
 
 const sessionTTL = 12 * time.Second
 
+func (f *fakeCluster) serveSessions() *fakeSession {
+	fake := &fakeSession{holds: map[string]fakeHold{}}
+	f.change(func(s *fakeState) { s.fault = fake.respond })
+	return fake
+}
+
 func simulateSession(t *testing.T, test func(*testing.T, *fakeSession, *Session)) {
 	t.Helper()
 	simulate(t, func(t *testing.T, f *fakeCluster) {
-		fake := &fakeSession{holds: map[string]fakeHold{}}
-		f.change(func(s *fakeState) { s.fault = fake.respond })
+		fake := f.serveSessions()
 		session, err := f.client(Config{}, "a").NewSession(t.Context(), TTL(sessionTTL))
 		wantErr(t, err, nil)
 		test(t, fake, session)
@@ -100,12 +108,12 @@ func (f *fakeSession) take(lock, endedBy string) {
 
 func (f *fakeSession) respond(r fakeRequest) (status int, body object, isFaulty bool) {
 	action := r.action
-	switch {
-	case r.url.Path == "/v1/sessions/s-1/tokens":
+	switch isOfSession := path.Dir(r.url.Path) == "/v1/sessions"; {
+	case action == "tokens":
 		action = "read"
-	case r.url.Path == "/v1/sessions/s-1" && r.method == http.MethodGet:
+	case isOfSession && r.method == http.MethodGet:
 		action = "read all"
-	case r.url.Path == "/v1/sessions/s-1":
+	case isOfSession:
 		action = "close"
 	}
 	codes := map[int]string{http.StatusUnauthorized: "unauthenticated", http.StatusServiceUnavailable: "no_leader"}
@@ -129,8 +137,17 @@ func (s *fakeSessionState) execute(action string, r fakeRequest) (int, object) {
 	lock, _, _ := strings.Cut(strings.TrimPrefix(r.url.Path, "/v1/locks/"), "/")
 	s.actions = append(s.actions, action)
 	s.ttl = cmp.Or(s.ttl, request.TTL)
-	body := object{"session": "s-1", "requestId": r.RequestID, "token": r.Token, "validForMs": s.ttl, "state": "none"}
+	if action == "sessions" && (s.opened == 0 || s.isClosed) {
+		s.opened++
+		s.isClosed, s.isRevoked, s.lost, s.taken = false, false, 0, nil
+	}
+	id := fmt.Sprint("s-", s.opened)
+	body := object{"session": id, "requestId": r.RequestID, "token": r.Token, "validForMs": s.ttl, "state": "none"}
 	switch {
+	case action == "close" && path.Base(r.url.Path) != id:
+		return http.StatusNoContent, nil
+	case r.method == http.MethodGet && action == lock:
+		return http.StatusOK, object{"lock": lock, "holders": []object{{"token": s.holds[lock].token, "owner": "host-7"}}}
 	case action == "close":
 		s.isClosed = true
 		clear(s.holds)

@@ -489,3 +489,14 @@ func TestCanceledWaitBlamesNeitherTheLockNorTheCluster(t *testing.T) {
 		wantEqual(t, "has a further cause", errors.Is(err, ErrHeld) || errors.Is(err, ErrUnavailable), false)
 	})
 }
+
+func TestALossIsLoggedOnceWhenItHappens(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		lock := acquire(t, f.client(Config{}, "a"), TTL(12*time.Second))
+		f.change(func(s *fakeState) { s.revoked = true })
+		pass(4 * time.Second)
+		wantText(t, string(f.state().log), "a lock was lost")
+		wantErr(t, lock.Release(), ErrLost)
+		wantEqual(t, "warnings", strings.Count(string(f.state().log), "WARN"), 1)
+	})
+}

@@ -111,8 +111,7 @@ func TestALostSessionStopsAllItsHoldersAndWaitersBeforeItsDeadline(t *testing.T)
 
 func TestALockInASessionReadsTheClock(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
-		fake := &fakeSession{holds: map[string]fakeHold{}}
-		f.change(func(s *fakeState) { s.fault = fake.respond })
+		f.serveSessions()
 		s, err := f.client(Config{}, "a").NewSession(t.Context(), TTL(sessionTTL))
 		wantErr(t, err, nil)
 		lock := acquireIn(t, s, "lock")

@@ -134,22 +134,6 @@ func TestStandbyOutlastsADenialOnlyOnRequest(t *testing.T) {
 	}
 }
 
-func TestStub(t *testing.T) {
-	var proclaimed any
-	lock, lose := Stub{Name: "job", Token: 7, OnProclaim: func(v any) { proclaimed = v }}.Lock(t.Context())
-	wantErr(t, lock.Proclaim(t.Context(), 8080), nil)
-	wantEqual(t, "lock", fmt.Sprint(lock.Name(), lock.Token(), lock.Attempt(), proclaimed, lock.Err()), "job7 0 8080 <nil>")
-	lose()
-	wantErr(t, context.Cause(lock.Context()), ErrLost)
-	wantErr(t, lock.Proclaim(t.Context(), 8081), ErrLost)
-	wantErr(t, lock.Release(), ErrLost)
-
-	lock, _ = Stub{}.Lock(t.Context())
-	wantErr(t, lock.Release(), nil)
-	wantErr(t, lock.Err(), ErrReleased)
-	wantErr(t, lock.Proclaim(t.Context(), 8081), ErrReleased)
-}
-
 func TestPanicReleasesTheLock(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		defer func() {
