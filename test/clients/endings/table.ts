@@ -4,7 +4,7 @@
 export const clients = ['Node.js', 'Python', 'asyncio', 'Go', 'Java'] as const
 export type Client = (typeof clients)[number]
 
-export type Holder = 'lock' | 'leader' | 'schedule' | 'partitions' | 'session'
+export type Holder = 'lock' | 'leader' | 'schedule' | 'partitions' | 'session' | 'member'
 export type KindOfWork = 'obeys' | 'blocked'
 
 interface Column {
@@ -14,7 +14,7 @@ interface Column {
   readonly work: KindOfWork
 }
 
-const otherHolders: readonly Holder[] = ['lock', 'leader', 'partitions', 'session']
+const otherHolders: readonly Holder[] = ['lock', 'leader', 'partitions', 'session', 'member']
 
 export const columns = [
   { title: 'Work that obeys', holders: otherHolders, work: 'obeys' },
