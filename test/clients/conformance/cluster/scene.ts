@@ -54,7 +54,8 @@ export class Scene implements Disposable {
     if (deployment.route !== 'gateway') return new Scene({ ...parts, balancer: null })
     // The gateway prefers the leader, so that its failure hits all calls and streams of the client.
     const leader = await deployment.leader()
-    const chooseNode = (): string => (deployment.isRunning(leader) ? leader.url : deployment.url)
+    const chooseNode = (): string =>
+      ([leader, ...deployment.nodes].find((node) => deployment.isRunning(node)) ?? leader).url
     return new Scene({ ...parts, balancer: await Balancer.open(deployment.identity, chooseNode) })
   }
 
