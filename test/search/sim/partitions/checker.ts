@@ -286,6 +286,8 @@ function* lostPositions({ calls }: Evidence): Cases {
   const polls = calls
     .filter((call) => call.kind === 'acquire')
     .filter((call) => call.pollMs < call.waitMs && isPrompt(call))
+    // A client that reaches no running node fails in every tick, and the pairs of those calls would take minutes.
+    .filter((call) => resultOf(call) !== null)
   for (const [earlier, later] of pairsOf(polls)) {
     const gapMs = later.tracked.sentAt - earlier.tracked.repliedAt
     if (earlier.requestId !== later.requestId || gapMs < 0 || gapMs > promptMs) continue
