@@ -1,5 +1,6 @@
 // Looks into the nodes of a schedule, for the steps that aim at an election or a snapshot, and for the table of situations.
 // Of all this, the properties take only `hasStalledSnapshot`, which extends their time bounds.
+import { assert } from '../../../../src/base/assert.ts'
 import type { NodeId } from '../../../../src/base/ids.ts'
 import type { Report } from '../../../../src/node/host/host.ts'
 import type { RaftState } from '../../../../src/raft/state.ts'
@@ -39,7 +40,7 @@ export class Nodes {
 
   constructor(world: World) {
     this.#world = world
-    world.onNewLeader = ({ id }) => this.elections.push({ node: id, at: world.timeline.now, term: this.#termOf(id) })
+    world.onNewLeader = ({ id }) => this.#observeElection(id)
     world.onReport = (report, { id }) => this.#observeSnapshot(id, report)
     world.onSnapshot = ({ id }) => this.snapshots.push({ node: id, at: world.timeline.now })
     world.onUncaughtError = (node, error) => this.uncaughtErrors.push({ node, at: world.timeline.now, error })
@@ -84,6 +85,19 @@ export class Nodes {
   observe(): void {
     this.#observeCampaigns()
     this.#observeTransfers()
+  }
+
+  /** §5.2: a vote is on disk before it is sent, and stays there until its voter enters a later term. */
+  #observeElection(node: NodeId): void {
+    const { machines, timeline, isChecked } = this.#world
+    const term = this.#termOf(node)
+    this.elections.push({ node, at: timeline.now, term })
+    if (!isChecked) return
+    const voters = machines.filter(({ disk }) => {
+      const { currentTerm, votedFor } = disk.durable().hardState
+      return currentTerm > term || (currentTerm === term && votedFor === node)
+    })
+    assert(voters.length > machines.length / 2, () => `${node} leads term ${term} without the votes of a quorum`)
   }
 
   #observeCampaigns(): void {
