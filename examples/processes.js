@@ -1,11 +1,14 @@
 // Starts the processes of an example and reads their output: each prints one JSON object per line.
 import { spawn } from 'node:child_process'
+import { extname } from 'node:path'
 import { createInterface } from 'node:readline'
 
-/** Starts a program from the example's directory and echoes its output. */
+const interpreters = { '.js': [process.execPath], '.py': ['python3'] }
+
+/** Starts a script or an executable from a directory, and echoes its output. */
 export function startProgram(folder, file, ...args) {
-  const interpreter = file.endsWith('.py') ? 'python3' : process.execPath
-  const child = spawn(interpreter, [`${folder}/${file}`, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const [program, ...words] = [...(interpreters[extname(file)] ?? []), `${folder}/${file}`, ...args]
+  const child = spawn(program, words, { stdio: ['ignore', 'pipe', 'inherit'] })
   // Ctrl-C also stops the temporary cluster, so a program that shuts down gracefully would wait for it in vain.
   process.once('SIGINT', () => process.exit(130))
   process.once('exit', () => child.kill('SIGKILL'))

@@ -15,13 +15,13 @@ if (name === '' || start === undefined) {
 }
 
 // These need the other clients' sources or the development dependencies, which an installed package does not have.
-const needsClone = ['go-workers', 'guarded-row', 'java-workers', 'python-workers', 'redis-failover'].includes(name)
-if (needsClone) await import('../scripts/require-clone.mjs')
+const needClone = ['go-workers', 'group-membership', 'guarded-row', 'java-workers', 'python-workers', 'redis-failover']
+if (needClone.includes(name)) await import('../scripts/require-clone.mjs')
 
 const environment = { ...process.env }
 /** Cleanup functions for the temporary cluster and database. They run in reverse order. */
 const stops = []
-const startsItsOwnNodes = ['redis-failover', 'split-brain'].includes(name)
+const startsItsOwnNodes = ['group-membership', 'redis-failover', 'split-brain'].includes(name)
 if (!startsItsOwnNodes) environment.HOLDFAST_ENDPOINTS ??= await startCluster()
 if (['guarded-row', 'java-workers'].includes(name)) environment.DATABASE_URL ??= await startDatabase()
 const program = start.endsWith('.js') ? process.execPath : 'bash'
