@@ -39,28 +39,36 @@ def start(url):
 
 
 def test_kazoo_workers_see_the_live_members_and_join_again_after_a_loss(start, operator):
+    def owners_in_queue():
+        return [waiter["owner"] for waiter in operator.queue("invoices")]
+
     token = operator.acquire("invoices")
     workers = {}
     for name in "abc":
         workers[name] = start("From kazoo", WORKER_NAME=name)
         operator.wait_until_queued("invoices", len(workers))
-    sessions = {holder["owner"]: holder["session"] for holder in operator.holders("workers")}
+    members = {name: operator.holders(f"workers/{name}")[0] for name in workers}
 
     workers["c"].kill()
     for name in "ca":
-        operator.call("DELETE", f"/v1/sessions/{sessions[name]}")
-    until(lambda: [waiter["owner"] for waiter in operator.queue("invoices")] == ["b", "a"])
+        operator.call("DELETE", f"/v1/sessions/{members[name]['session']}")
+    until(lambda: owners_in_queue() == ["b", "a"])
+    operator.send("revoke", "workers/b", token=members["b"]["token"])
+    until(lambda: owners_in_queue() == ["a", "b"])
     operator.send("release", "invoices", token=token)
 
-    assert "among ['b', 'a']" in workers["b"].communicate(timeout=TIMEOUT)[0]
-    assert re.fullmatch(r"starting again: .*\nsharing the invoices .*\n", workers["a"].communicate(timeout=TIMEOUT)[0])
-    assert operator.is_free("workers")
+    outputs = {name: workers[name].communicate(timeout=TIMEOUT)[0] for name in "ab"}
+    assert "among ['workers/a', 'workers/b']" in outputs["a"]
+    for name, output in outputs.items():
+        assert re.fullmatch(rf"(joined as workers/{name}\n){{2}}sharing the invoices .*\n", output)
+        assert operator.is_free(f"workers/{name}")
 
 
 def test_a_kazoo_worker_outlasts_an_outage(start, serve, url):
     gateway = serve(lambda request: request.reject(503, "no_leader"))
-    worker = start("From kazoo", timeout=1, HOLDFAST_ENDPOINTS=gateway.url)
-    assert worker.stdout.readline().startswith("starting again: ")
+    worker = start("From kazoo", timeout=1, HOLDFAST_ENDPOINTS=gateway.url, WORKER_NAME="d")
+    # The backoffs between this many attempts exceed the client's timeout.
+    until(lambda: gateway.methods.count("POST") > 10)
     gateway.respond = lambda request: request.forward(url)
     assert "sharing the invoices" in worker.communicate(timeout=TIMEOUT)[0]
     assert worker.returncode == 0

@@ -19,6 +19,7 @@ t.test('the program runs in a project that has installed the client', { ...optio
 })
 
 testExample(t, 'go-workers', 'berta took over all partitions and the job')
+testExample(t, 'group-membership', 'anna left the group and joined it again, and the router always had a worker.')
 
 /** The statement with which a guide starts a worker in Go, as a function. */
 function workerIn(page: string): string {
@@ -62,7 +63,7 @@ t.test('the functions run, and gocron executes each run once', { ...options }, a
   ])
 })
 
-t.test('the port from etcd hands over membership and leadership together', { ...options }, async (t) => {
+t.test('the port from etcd stops leading and joins again after each loss', { ...options }, async (t) => {
   const directory = join(moduleDirectory, 'internal/adapter')
   const imports = ['context', 'encoding/json', 'time', 'holdfast.invalid/holdfast'].map((path) => `import "${path}"`)
   const heading = "From etcd's Go package `concurrency`"
@@ -75,8 +76,11 @@ t.test('the port from etcd hands over membership and leadership together', { ...
   })
   t.same((await run([built], root, env)).trimEnd().split('\n'), [
     'replicas [{a} {b}], primary "a"',
-    'a has lost its session: true',
-    'replicas [{b}], primary "b"',
+    'a has stopped leading: replicas/a was revoked',
+    'replicas [{a} {b}], primary "b"',
+    'b has lost its session: true',
+    'replicas [{a} {b}], primary "a"',
+    'a has resigned: <nil>',
     'b has resigned: <nil>',
     'replicas [], primary ""',
   ])

@@ -8,7 +8,7 @@ import { compile, quickStart, readProgram, run } from '../../support/toolchains/
 const timeout = 600_000
 t.setTimeout(timeout)
 
-t.test('a replica whose session is revoked hands over its leadership, and joins again', { timeout }, async (t) => {
+t.test('a leader that loses its session or its member lock hands over, and joins again', { timeout }, async (t) => {
   const port = printedCode({ page: 'docs/reference/migrating.md', heading: 'From Curator', language: 'java' })
   const classPath = await compile(t, {
     CuratorPort: readProgram('CuratorPort.java').replace("// THE MANUAL'S CODE", port),
@@ -19,6 +19,8 @@ t.test('a replica whose session is revoked hands over its leadership, and joins 
     'members [a:80, b:80], leader a',
     "revoked the leader's session: 204",
     'members [a:80, b:80], leader b',
+    "revoked the leader's member lock: 200",
+    'members [a:80, b:80], leader a',
     'members [], leader none',
   ])
 })

@@ -1,5 +1,6 @@
-// This program runs the manual's port from etcd on two replicas, and revokes the session
-// of the first. ../guide.release.test.ts adds the port to its package.
+// This program runs the manual's port from etcd on two replicas. It revokes the member lock of
+// the first primary, and closes the session of the second. ../guide.release.test.ts adds the
+// port to its package.
 package main
 
 import (
@@ -8,7 +9,11 @@ import (
 	"fmt"
 	"log"
 	"net/http"
+	"net/url"
 	"os"
+	"slices"
+	"strings"
+	"time"
 
 	"holdfast.invalid/holdfast"
 )
@@ -17,10 +22,13 @@ func main() {
 	ctx := context.Background()
 	client := must(holdfast.New(holdfast.Config{}))
 	defer client.Close()
+	view := must(followReplicas(ctx, client))
+	defer view.Close()
 	show := func() {
-		fmt.Printf("replicas %v, primary %q\n", must(replicas(ctx, client)), must(primary(ctx, client)))
+		awaitView(ctx, client, view)
+		fmt.Printf("replicas %v, primary %q\n", must(replicas(view)), must(primary(ctx, client)))
 	}
-	elected, resign := make(chan struct{}), make(chan struct{})
+	elected, resign, stopped := make(chan struct{}), make(chan struct{}), make(chan error)
 	start := func(address string) <-chan error {
 		result := make(chan error, 1)
 		go func() {
@@ -29,6 +37,7 @@ func main() {
 				select {
 				case <-resign:
 				case <-ctx.Done():
+					stopped <- context.Cause(ctx)
 				}
 				return ctx.Err()
 			})
@@ -39,28 +48,67 @@ func main() {
 	first := start("a")
 	<-elected
 	second := start("b")
-	var election holdfast.LockInfo
-	for len(election.Waiters) == 0 {
-		election = must(client.Inspect(ctx, "primary"))
-	}
+	awaitStandby(ctx, client)
 	show()
 
-	revoke(election.Holders[0].Session)
-	fmt.Println("a has lost its session:", errors.Is(<-first, holdfast.ErrSessionLost))
+	member := must(client.Inspect(ctx, "replicas/a")).Holders[0]
+	operate(http.MethodPost, "/v1/locks/"+url.PathEscape("replicas/a")+"/revoke", fmt.Sprintf(`{"token":%d}`, member.Token))
+	loss, _ := errors.AsType[*holdfast.LostError](<-stopped)
+	fmt.Println("a has stopped leading:", loss.Lock, "was", loss.EndedBy)
 	<-elected
+	leader := awaitStandby(ctx, client)
+	show()
+
+	operate(http.MethodDelete, "/v1/sessions/"+leader.Session+"?force=true", "")
+	fmt.Println("b has lost its session:", errors.Is(<-stopped, holdfast.ErrSessionLost))
+	<-elected
+	awaitStandby(ctx, client)
 	show()
 
 	close(resign)
+	fmt.Println("a has resigned:", <-first)
+	<-elected
 	fmt.Println("b has resigned:", <-second)
 	show()
 }
 
-func revoke(session string) {
-	url := os.Getenv("HOLDFAST_ENDPOINTS") + "/v1/sessions/" + session + "?revoke=true"
-	resp := must(http.DefaultClient.Do(must(http.NewRequest(http.MethodDelete, url, nil))))
+// awaitStandby returns the primary, once the other replica has joined and campaigns.
+func awaitStandby(ctx context.Context, client *holdfast.Client) holdfast.Holder {
+	for range time.Tick(10 * time.Millisecond) {
+		if election := must(client.Inspect(ctx, "primary")); len(election.Waiters) > 0 {
+			return election.Holders[0]
+		}
+	}
+	panic("unreachable")
+}
+
+// awaitView waits until the view has the same holders as a listing.
+func awaitView(ctx context.Context, client *holdfast.Client, view *holdfast.HolderView) {
+	for range time.Tick(10 * time.Millisecond) {
+		var listed, viewed []int64
+		for lock, err := range client.List(ctx, "replicas/") {
+			for _, holder := range must(lock, err).Holders {
+				listed = append(listed, holder.Token)
+			}
+		}
+		for holder := range view.Holders().All() {
+			viewed = append(viewed, holder.Token)
+		}
+		if slices.Equal(listed, viewed) {
+			return
+		}
+	}
+}
+
+func operate(method, path, body string) {
+	request := must(http.NewRequest(method, os.Getenv("HOLDFAST_ENDPOINTS")+path, strings.NewReader(body)))
+	if body != "" {
+		request.Header.Set("Content-Type", "application/json")
+	}
+	resp := must(http.DefaultClient.Do(request))
 	resp.Body.Close()
-	if resp.StatusCode != http.StatusNoContent {
-		log.Fatal("cannot revoke the session: ", resp.Status)
+	if resp.StatusCode >= http.StatusMultipleChoices {
+		log.Fatalf("%s %s: %s", method, path, resp.Status)
 	}
 }
 
