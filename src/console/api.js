@@ -57,17 +57,32 @@ export async function call(path, { method = 'GET', body, key, signal } = {}) {
   throw new ApiError({ code: 'unreachable', detail: `a proxy responded with status ${response.status}` })
 }
 
+/** These paths report the node's own state. They never wait for a leader, and have no stale variant. */
+const localPaths = ['v1/access', 'v1/cluster', 'v1/usage']
+
+/** Aborted while the node is known to have no quorum. */
+let quorum = new AbortController()
+
+/** Without a quorum, reads stop waiting for a leader, including those that are under way. @param {boolean} hasQuorum */
+export function noteQuorum(hasQuorum) {
+  if (!hasQuorum) quorum.abort()
+  else if (quorum.signal.aborted) quorum = new AbortController()
+}
+
 /**
- * Reads from the lock table. Without a leader, falls back to a stale read of the node's local state.
+ * Reads from the lock table. Without a quorum, falls back to a stale read of the node's local state.
  * @param {string} path
  * @param {Query} query
  * @param {AbortSignal} signal
  */
 export async function read(path, query, signal) {
+  if (localPaths.includes(path)) return call(withQuery(path, query), { signal })
+  const quorumLoss = quorum.signal
   try {
-    return await call(withQuery(path, query), { signal })
+    return await call(withQuery(path, query), { signal: AbortSignal.any([signal, quorumLoss]) })
   } catch (failure) {
-    if (!(failure instanceof ApiError) || failure.code !== 'no_leader') throw failure
+    const hasNoLeader = failure instanceof ApiError && failure.code === 'no_leader'
+    if (!hasNoLeader && !quorumLoss.aborted) throw failure
     return call(withQuery(path, { ...query, consistency: 'stale' }), { signal })
   }
 }

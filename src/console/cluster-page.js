@@ -10,15 +10,16 @@ import { jobTable, troubleTime, useJobs } from './jobs-page.js'
 import { useLocks } from './lists.js'
 import { lockTable, waiterCount } from './locks-page.js'
 import { ExpiringCertificates, lagOf, Members } from './members.js'
-import { votersOf } from './outage-banner.js'
 import { IdlePartitions } from './partitions-page.js'
 import { Pauses } from './pauses.js'
+import { hasQuorum, spareVoters } from './quorum.js'
 import { Quotas } from './quotas.js'
+import { asLastKnown } from './staleness.js'
 
 /** @import { Caller, Cluster, LockSummary } from './responses.d.ts' */
 
 const contendedLink = '#/locks?only=contended&sort=-waiters'
-const noWaiters = 'No locks have waiters.'
+const noWaiters = () => empty(asLastKnown('No locks have waiters.'))
 const rowsShown = 5
 /** The API lists locks by name, so the console loads up to this many contended locks and ranks them itself. */
 const locksRankedMax = 500
@@ -50,9 +51,11 @@ export function ClusterPage({ cluster: live, caller }) {
 }
 
 /** @param {Cluster} cluster */
-function headline({ members, leader }) {
+function headline(cluster) {
+  const { self, members } = cluster
   const down = members.filter(({ reachable }) => !reachable).map(({ id }) => id)
-  if (leader === null) return `${members.length - down.length} of ${pluralize(members.length, 'member')} reachable`
+  if (!hasQuorum(cluster))
+    return `${self} can reach ${members.length - down.length} of ${pluralize(members.length, 'member')}`
   if (down.length > 0)
     return `${new Intl.ListFormat('en').format(down)} ${down.length === 1 ? 'is' : 'are'} unreachable`
   return members.length === 1 ? 'The only member is up' : `All ${members.length} members are up`
@@ -60,9 +63,8 @@ function headline({ members, leader }) {
 
 /** @param {Cluster} cluster */
 function faultTolerance(cluster) {
-  if (cluster.leader === null) return null
-  const voters = votersOf(cluster)
-  const spare = voters.filter(({ reachable }) => reachable).length - Math.floor(voters.length / 2) - 1
+  if (!hasQuorum(cluster)) return null
+  const spare = spareVoters(cluster)
   return spare > 0
     ? badge('good', `tolerates ${pluralize(spare, 'failure')}`, 'How many more voters can fail without losing quorum')
     : badge('warn', 'no fault tolerance', 'The cluster loses quorum if one more voter fails')
@@ -76,7 +78,7 @@ function Load({ cluster: { access, totals, memory }, caller }) {
     ${mayReadAll(caller) ? null : html`<p class="quiet preface">These totals count the whole cluster, including what this key cannot read.</p>`}
     <${Totals} totals=${totals} memory=${memory} />
     <${Card} title="Most contended locks" note=${html`<a href=${contendedLink}>View all</a>`}>
-      ${totals.waiting === 0 ? empty(noWaiters) : html`<${ContendedLocks} />`}
+      ${totals.waiting === 0 ? noWaiters() : html`<${ContendedLocks} />`}
     <//>
   `
 }
@@ -116,7 +118,7 @@ function ContendedLocks() {
   return loaded(useLocks({ only: 'contended', cursor: null }, locksRankedMax), ({ locks: all, cursor }) => {
     // The candidates of an election wait by design.
     const locks = all.filter((lock) => !isElection(lock))
-    if (all.length === 0) return empty(noWaiters)
+    if (all.length === 0) return noWaiters()
     const ranked = locks.toSorted((a, b) => waiterCount(b) - waiterCount(a) || (b.waitedMs ?? 0) - (a.waitedMs ?? 0))
     const partial = cursor && `Only the first ${number(all.length)} contended locks by name were ranked.`
     const rows = locks.length === 0 ? empty('Only elections have waiters.') : lockTable(ranked.slice(0, rowsShown))

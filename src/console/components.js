@@ -63,12 +63,13 @@ export function uncheckedCard(title, { failure }) {
 }
 
 /**
- * @param {string} text
+ * @param {View} text
  * @param {string} [command] a sample command that would fill the empty list
  */
 export function empty(text, command) {
   return html`<p class="empty">
-    ${text}${command && html`<span class="copyable"><code>${command}</code><${CopyButton} text=${command} label="command" /></span>`}
+    <span>${text}</span
+    >${command && html`<span class="copyable"><code>${command}</code><${CopyButton} text=${command} label="command" /></span>`}
   </p>`
 }
 

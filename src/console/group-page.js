@@ -7,6 +7,7 @@ import { useLive } from './live.js'
 import { runningBadge } from './partitions-page.js'
 import { PauseButton, pausedBadge, PauseNotice } from './pauses.js'
 import { linkTo } from './router.js'
+import { asLastKnown } from './staleness.js'
 import { collator, pagedTable } from './table.js'
 
 /** @import { Tone } from './components.js' */
@@ -57,14 +58,18 @@ export function GroupPage({ query, caller }) {
             ${group.workerCount === 0 ? html`<${NoWorkers} ...${group} />` : html`<${NotRunning} ...${group} /><${Workers} ...${group} />`}
             <${Running} ...${group} />
           `
-        : html`<${Card}>${empty('This group has no workers.')}<//>`,
+        : noWorkersCard(),
     )}
   `
 }
 
+function noWorkersCard() {
+  return html`<${Card}>${empty(asLastKnown('This group has no workers.'))}<//>`
+}
+
 /** @param {Group} group */
 function NoWorkers({ group, partitionCount, notRunning }) {
-  if (notRunning === 0) return html`<${Card}>${empty('This group has no workers.')}<//>`
+  if (notRunning === 0) return noWorkersCard()
   return html`<p class="notice bad">
     This group of ${pluralize(partitionCount, 'partition')} has lost all its workers. Start them again. If the group is
     no longer needed, retire it with <code>holdfast retire-group ${group}</code>.

@@ -11,6 +11,7 @@ import { useLive } from './live.js'
 import { currentCursor, Pager } from './pager.js'
 import { PauseButton, PauseNotice, pausedBadge, withheldBadge } from './pauses.js'
 import { linkTo } from './router.js'
+import { asLastKnown } from './staleness.js'
 import { pagedTable, table } from './table.js'
 
 /** @import { Caller, Job, Run } from './responses.d.ts' */
@@ -39,7 +40,7 @@ export function JobPage({ query, caller }) {
     <${PauseNotice} pause=${pause} caller=${caller} />
     ${live.data && scheduleCard(live.data, mayStart)}
     <${Card} title="Runs" note=${html`<a href=${linkTo('lock', { name })}>View lock</a>`}>
-      ${loaded(live, (job) => (job.runs.length === 0 ? empty(none) : runTable(job, mayStart)))}
+      ${loaded(live, (job) => (job.runs.length === 0 ? empty(asLastKnown(none)) : runTable(job, mayStart)))}
       <${Pager} next=${next} note="The newest runs come first." />
     <//>
     ${failureCard(live.data?.runs ?? [])}

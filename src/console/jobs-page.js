@@ -6,6 +6,7 @@ import { expressionText, hasFailed, overdueBadge, runColumns } from './job-page.
 import { emptyList, NamePager, pageParams, Search, Switch } from './lists.js'
 import { useLive } from './live.js'
 import { pausedBadge, Pauses } from './pauses.js'
+import { asLastKnown } from './staleness.js'
 import { table } from './table.js'
 
 /** @import { Caller, Jobs, JobSummary, Run } from './responses.d.ts' */
@@ -25,7 +26,7 @@ export function JobsPage({ query, caller }) {
   const isPage = Boolean(cursor ?? next)
   const command = 'holdfast run --once today backup -- sleep 5'
   const none = onlyFailed
-    ? empty(`No ${prefix ? 'matching ' : ''}failed or overdue jobs${scope}.`)
+    ? empty(asLastKnown(`No ${prefix ? 'matching ' : ''}failed or overdue jobs${scope}.`))
     : emptyList(`No ${prefix ? 'matching ' : ''}jobs have run.`, { prefix, cursor }, command)
   return html`
     <${Title} text="Jobs">

@@ -15,7 +15,7 @@ const entries = {
 const statusHints = {
   live: 'The page updates as events arrive',
   polling: 'The page reloads its data every two seconds',
-  stale: 'The node has no leader or cannot be read, so the data may be out of date',
+  stale: 'The node has no quorum or cannot be read, so the data may be out of date',
 }
 
 /** @param {{ header?: unknown, subject?: string, children: unknown }} props */

@@ -5,6 +5,7 @@ import { empty } from './components.js'
 import { useLive } from './live.js'
 import { currentCursor, Pager, pageSize } from './pager.js'
 import { linkWith } from './router.js'
+import { asLastKnown } from './staleness.js'
 
 /** @import { Locks } from './responses.d.ts' */
 
@@ -57,7 +58,8 @@ export function useLocks(query, limit = pageSize) {
  */
 export function emptyList(text, { prefix, cursor }, command) {
   if (cursor !== null) return empty('This page is empty. Earlier pages may have entries.')
-  return prefix ? empty(`${text} The filter matches only the start of the full name.`) : empty(text, command)
+  if (prefix) return empty([asLastKnown(text), ' The filter matches only the start of the full name.'])
+  return empty(asLastKnown(text), command)
 }
 
 /** @param {{ prefix: string | null }} props */

@@ -25,7 +25,7 @@ import { waiterCount } from './locks-page.js'
 import { currentCursor, Pager } from './pager.js'
 import { PauseButton, pausedBadge, PauseNotice } from './pauses.js'
 import { linkTo } from './router.js'
-import { unlessStale } from './staleness.js'
+import { asLastKnown, unlessStale } from './staleness.js'
 import { table } from './table.js'
 
 /** @import { Caller, Holder, Lock } from './responses.d.ts' */
@@ -92,7 +92,7 @@ function HolderCard({ lock, buttons }) {
     return html`<${Card}
       >${empty('This lock is reserved for up to 30 s for a caller that has not claimed its grant.')}<//
     >`
-  if (holder === undefined) return html`<${Card}>${empty(`This lock is not held.${quarantine}`)}<//>`
+  if (holder === undefined) return html`<${Card}>${empty(asLastKnown(`This lock is not held.${quarantine}`))}<//>`
   if (holder.mode === 'shared' || holder.mode === 'permits' || lock.holders.length > 1)
     return html`<${SharedHolders} lock=${lock} buttons=${buttons} />`
   if (holder.mode === 'resting')

@@ -1,6 +1,7 @@
 // Entry point of the console: handles sign-in and maps routes to pages.
 import { html, render, useLayoutEffect, useState } from './preact.js'
 import { storedKey, storeKey } from './access-key.js'
+import { noteQuorum } from './api.js'
 import { ClusterPage } from './cluster-page.js'
 import { DialogHost } from './confirm-dialog.js'
 import { ElectionsPage } from './elections-page.js'
@@ -14,6 +15,7 @@ import { LockPage } from './lock-page.js'
 import { LocksPage } from './locks-page.js'
 import { failureNotice, OutageBanner } from './outage-banner.js'
 import { PartitionsPage } from './partitions-page.js'
+import { hasQuorum, withConfirmedLinks } from './quorum.js'
 import { useRoute } from './router.js'
 import { useScrollPosition } from './scroll.js'
 import { SessionPage } from './session-page.js'
@@ -43,7 +45,11 @@ const pages = [
 ]
 
 /** @param {import('./live.js').Read} read */
-const readCluster = (read) => read('v1/cluster', { details: 'true' })
+async function readCluster(read) {
+  const cluster = withConfirmedLinks(await read('v1/cluster', { details: 'true' }))
+  noteQuorum(hasQuorum(cluster))
+  return cluster
+}
 
 function Console() {
   const [key, setKey] = useState(storedKey())

@@ -4,6 +4,7 @@ import { badge, Card } from './components.js'
 import { CopyButton } from './copy-button.js'
 import { duration, pluralize, timestamp } from './format.js'
 import { isWebAddress } from './outage-banner.js'
+import { hasQuorum } from './quorum.js'
 import { table } from './table.js'
 
 /** @import { Cluster, Member } from './responses.d.ts' */
@@ -16,10 +17,14 @@ const expiryWarningMs = 30 * 86_400_000
 /** @param {{ cluster: Cluster, isCurrent: boolean }} props `isCurrent`: whether the node still responds */
 export function Members({ cluster, isCurrent }) {
   const { members, leader, self } = cluster
-  const isReported = isCurrent && members.some(({ lagEntries }) => lagEntries !== undefined)
+  const isLive = isCurrent && hasQuorum(cluster)
+  const isReported = isLive && members.some(({ lagEntries }) => lagEntries !== undefined)
   const usesTls = members.some(({ certificates = [] }) => certificates.length > 0)
   const outdated = unknown(`${self} no longer reports the state of the members`)
-  const toneOf = (/** @type {Member} */ { reachable }) => (isCurrent ? (reachable ? 'good' : 'bad') : 'plain')
+  const toneOf = (/** @type {Member} */ { reachable }) => {
+    if (isCurrent && !reachable) return 'bad'
+    return isLive ? 'good' : 'plain'
+  }
   const address = (/** @type {Member} */ { id, httpUrl }) =>
     httpUrl &&
     html`<span class="copyable"
@@ -33,7 +38,7 @@ export function Members({ cluster, isCurrent }) {
   >
     ${table({ label: 'Members', rows: members, keyOf: ({ id }) => id }, [
       { title: 'Member', cell: (member) => html`<b class="dot ${toneOf(member)}">${member.id}</b>` },
-      { title: 'Role', cell: (member) => (isCurrent ? roleOf(member) : outdated) },
+      { title: 'Role', cell: (member) => (isCurrent ? roleOf(member, cluster) : outdated) },
       {
         title: 'Lag',
         hint: 'Committed log entries that the member does not have yet',
@@ -46,10 +51,14 @@ export function Members({ cluster, isCurrent }) {
   <//>`
 }
 
-/** @param {Member} member */
-function roleOf({ role, reachable, learner }) {
+/**
+ * @param {Member} member
+ * @param {Cluster} cluster
+ */
+function roleOf({ role, reachable, learner }, cluster) {
   if (!reachable) return badge('bad', learner ? 'learner, unreachable' : 'unreachable')
   if (learner) return badge('warn', 'learner', 'Catching up, and does not vote yet')
+  if (role === 'leader' && !hasQuorum(cluster)) return badge('warn', 'leader, unconfirmed')
   return badge(role === 'leader' ? 'good' : 'plain', role === 'unknown' ? 'up' : role)
 }
 
@@ -59,8 +68,9 @@ function roleOf({ role, reachable, learner }) {
  * @param {Member} member
  * @param {Cluster} cluster
  */
-export function lagOf({ id, lagEntries }, { self, leader, appliedIndex, leaderCommitIndex = appliedIndex }) {
-  if (leader === null) return null
+export function lagOf({ id, lagEntries }, cluster) {
+  if (!hasQuorum(cluster)) return null
+  const { self, leader, appliedIndex, leaderCommitIndex = appliedIndex } = cluster
   if (id === leader) return 0
   return lagEntries ?? (id === self ? Math.max(0, leaderCommitIndex - appliedIndex) : null)
 }

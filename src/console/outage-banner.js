@@ -1,49 +1,70 @@
-// The banner shown on every page when the cluster has no leader or is in quarantine, or the node cannot be read.
+// The banner shown on every page when the node has no quorum or cannot be read, or the cluster is in quarantine.
 import { html } from './preact.js'
 import { duration, pluralize, sentence } from './format.js'
 import { isOutage } from './live.js'
+import { hasQuorum, spareVoters, votersOf } from './quorum.js'
 import { linkWith } from './router.js'
 
-/** @param {import('./live.js').Live<import('./responses.d.ts').Cluster>} props */
+/** @import { Cluster } from './responses.d.ts' */
+
+/** @param {import('./live.js').Live<Cluster>} props */
 export function OutageBanner({ data, failure }) {
   return html`<div role="status">
-    ${failure !== null && isOutage(failure) ? failureNotice(data, failure) : (notLoadedNotice(data) ?? noLeaderNotice(data) ?? quarantineNotice(data))}
+    ${failure !== null && isOutage(failure) ? failureNotice(data, failure) : (notLoadedNotice(data) ?? noQuorumNotice(data) ?? quarantineNotice(data))}
   </div>`
 }
 
-/** @param {import('./responses.d.ts').Cluster | null} cluster */
+/** @param {Cluster | null} cluster */
 function notLoadedNotice(cluster) {
   if (cluster?.isLoaded !== false) return null
-  const { self, leader } = cluster
+  const { self } = cluster
+  const wait = `${self} shows locks, jobs and sessions once a leader has confirmed its log.`
   return html`<section class="notice bad">
     <h2>${self} has not loaded its data yet</h2>
-    <p>
-      ${leader === null ? `The cluster has no leader. ${whyNoLeader(cluster)} ` : null}
-      ${`${self} shows locks, jobs and sessions once a leader has confirmed its log.`}
-    </p>
+    ${hasQuorum(cluster) ? html`<p>${wait}</p>` : [html`<p>${reachText(cluster)} ${wait}</p>`, otherMembersAdvice(cluster)]}
   </section>`
 }
 
-/** @param {import('./responses.d.ts').Cluster | null} cluster */
-function noLeaderNotice(cluster) {
-  if (cluster === null || cluster.leader !== null) return null
+/** @param {Cluster | null} cluster */
+function noQuorumNotice(cluster) {
+  if (cluster === null || hasQuorum(cluster)) return null
+  const { self } = cluster
   return html`<section class="notice bad">
-    <h2>The cluster has no leader</h2>
-    <p>
-      ${`${whyNoLeader(cluster)} Without a leader, locks cannot be acquired, renewed or released. This page shows the last state known to ${cluster.self}.`}
-    </p>
+    <h2>${self} cannot reach ${spareVoters(cluster) < 0 ? 'a quorum' : 'a leader'}</h2>
+    <p>${`${reachText(cluster)} This page shows the last state known to ${self}.`}</p>
+    ${otherMembersAdvice(cluster)}
   </section>`
 }
 
-/** @param {import('./responses.d.ts').Cluster} cluster */
-function whyNoLeader(cluster) {
+/** @param {Cluster} cluster */
+function reachText(cluster) {
+  const { self, leader } = cluster
   const voters = votersOf(cluster)
-  const reachableCount = voters.filter(({ reachable }) => reachable).length
-  if (reachableCount * 2 > voters.length) return 'An election is in progress.'
-  return `${cluster.self} can reach only ${reachableCount} of ${pluralize(voters.length, 'voter')}, which is not a quorum.`
+  const reached = `${voters.filter(({ reachable }) => reachable).length} of ${pluralize(voters.length, 'voter')}`
+  const reach =
+    spareVoters(cluster) < 0
+      ? `${self} can reach only ${reached}, counting itself.`
+      : `${self} can reach ${reached}, so an election may be in progress.`
+  return leader === null ? `${reach} Without a leader, it cannot grant, renew or release locks.` : reach
 }
 
-/** @param {import('./responses.d.ts').Cluster | null} cluster */
+/** An operator who takes a partition for an outage may start a recovery, and two clusters then grant the same locks. @param {Cluster} cluster */
+function otherMembersAdvice(cluster) {
+  if (cluster.members.every(({ id }) => id === cluster.self)) return null
+  const links = otherConsoles(cluster)
+  return html`<p>
+    <b>The other members may still be granting locks.</b>
+    ${[' Check them before you start a recovery', links.length === 0 ? null : ': ', links, '.']}
+  </p>`
+}
+
+/** Links to the current page at the other members. @param {Cluster | null} cluster */
+function otherConsoles(cluster) {
+  const others = (cluster?.members ?? []).filter(({ id, httpUrl }) => id !== cluster?.self && isWebAddress(httpUrl))
+  return others.map(({ id, httpUrl }, i) => html`${i === 0 ? '' : ', '}<a href="${httpUrl}/${linkWith({})}">${id}</a>`)
+}
+
+/** @param {Cluster | null} cluster */
 function quarantineNotice(cluster) {
   const quarantine = cluster?.quarantine ?? null
   if (quarantine === null) return null
@@ -63,18 +84,18 @@ function quarantineNotice(cluster) {
 }
 
 /**
- * @param {import('./responses.d.ts').Cluster | null} cluster
+ * @param {Cluster | null} cluster
  * @param {import('./api.js').ApiError} failure
  */
 export function failureNotice(cluster, failure) {
-  const others = (cluster?.members ?? []).filter(({ id, httpUrl }) => id !== cluster?.self && isWebAddress(httpUrl))
+  const others = otherConsoles(cluster)
   const problem = failure.code === 'unreachable' ? 'is not responding' : 'cannot serve the console'
   return html`<section class="notice bad">
     <h2>${cluster?.self ?? 'The node'} ${problem}</h2>
     <p>
       ${sentence('The last request failed', failure.message)} The console retries every two seconds.
       ${cluster === null ? null : ' The data below may be out of date.'}${others.length === 0 ? null : ' Other nodes: '}
-      ${others.map(({ id, httpUrl }, i) => html`${i === 0 ? '' : ', '}<a href="${httpUrl}/${linkWith({})}">${id}</a>`)}
+      ${others}
     </p>
   </section>`
 }
@@ -82,9 +103,4 @@ export function failureNotice(cluster, failure) {
 /** @param {string | null} url */
 export function isWebAddress(url) {
   return url !== null && /^https?:\/\//.test(url)
-}
-
-/** Returns the members that count toward a quorum. @param {import('./responses.d.ts').Cluster} cluster */
-export function votersOf({ members }) {
-  return members.filter(({ learner }) => learner !== true)
 }

@@ -9,7 +9,7 @@ import { duration, number, pluralize } from './format.js'
 import { modeNames, revokedBadge, sequenceColumn } from './holders.js'
 import { useLive } from './live.js'
 import { sessionLosses, sessionName } from './revoked-sessions.js'
-import { unlessStale } from './staleness.js'
+import { asLastKnown, unlessStale } from './staleness.js'
 import { collator, pagedTable } from './table.js'
 
 /** @import { Caller, Session } from './responses.d.ts' */
@@ -46,7 +46,7 @@ export function SessionPage({ query, caller }) {
   `
   return html`
     <${Title} text=${live.data?.name || id} below="Sessions" />
-    ${notFoundMessage === undefined ? loaded(live, show) : html`<${Card}>${empty(notFoundMessage)}<//>`}
+    ${notFoundMessage === undefined ? loaded(live, show) : html`<${Card}>${empty(asLastKnown(notFoundMessage))}<//>`}
   `
 }
 
@@ -60,7 +60,7 @@ function byLock(rows) {
 
 /** @param {Session} session */
 function Holds({ holds, revoked }) {
-  if (holds.length === 0) return html`<${Card}>${empty('This session holds no locks.')}<//>`
+  if (holds.length === 0) return html`<${Card}>${empty(asLastKnown('This session holds no locks.'))}<//>`
   return html`<${Card} title="Holds ${pluralize(holds.length, 'lock')}">
     ${pagedTable(
       { label: 'Locks held', param: 'locks', rows: byLock(holds), keyOf: ({ lock, token }) => `${token} ${lock}` },

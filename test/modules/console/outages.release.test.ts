@@ -62,7 +62,7 @@ t.test('without a leader or a reachable node, a page reports the outage and show
   await page.getByRole('link', { name: 'held', exact: true }).waitFor()
 
   const partition = cluster.partition(['n1'])
-  const headless = page.getByRole('heading', { name: 'The cluster has no leader' })
+  const headless = page.getByRole('heading', { name: 'n1 cannot reach a quorum' })
   await headless.waitFor()
   await page.getByText('n1 can reach only 1 of 3 voters').waitFor()
   t.same(await findings(page), [])
@@ -145,7 +145,7 @@ t.test('a node that cannot check a key without a quorum is not called unresponsi
   await enterKey(page, keys.billing.key)
   await page.getByText('tolerates 1 failure').waitFor()
   for (const id of ['n2', 'n3']) await cluster.node(id).kill()
-  await page.getByRole('heading', { name: 'The cluster has no leader' }).waitFor()
+  await page.getByRole('heading', { name: 'n1 cannot reach a quorum' }).waitFor()
   const { billing: _, ...identities } = JSON.parse(readFileSync(file, 'utf8')).identities
   writeFileSync(file, JSON.stringify({ identities }))
   await page.getByRole('heading', { name: 'n1 cannot serve the console' }).waitFor()
