@@ -108,9 +108,13 @@ async function readDataDirectory(file: FileHandle, directory: string): Promise<v
 function suggestStaleFlag(cause: unknown): never {
   if (!isHoldfastError(cause) || cause.code !== 'no_leader') throw cause
   const { ending, message } = failureOf(cause)
-  throw new Failure(ending, `${message}. If the cluster has lost quorum, use --stale to back up a single node`, {
-    cause,
-  })
+  throw new Failure(
+    ending,
+    `${message}. If no node with a quorum can be reached, use --stale to back up a single node`,
+    {
+      cause,
+    },
+  )
 }
 
 function removeOnSignal(file: string): void {

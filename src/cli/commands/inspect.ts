@@ -78,9 +78,13 @@ async function readOrSuggestStale<Result>(
   return read().catch((cause: unknown) => {
     if (!isHoldfastError(cause) || (cause.code !== 'no_leader' && cause.code !== 'unreachable')) throw cause
     const { ending, message } = failureOf(cause)
-    throw new Failure(ending, `${message}. If the cluster has lost quorum, use --stale to read from a single node`, {
-      cause,
-    })
+    throw new Failure(
+      ending,
+      `${message}. If no node with a quorum can be reached, use --stale to read from a single node`,
+      {
+        cause,
+      },
+    )
   })
 }
 

@@ -173,7 +173,7 @@ function report(cluster: Cluster, { response, unreachable }: MemberChange, what:
 function faultToleranceText(voters: number, down: readonly string[]): string {
   const spare = Math.floor((voters - 1) / 2) - down.length
   const failures = `${spare === 0 ? 'no' : spare}${down.length > 0 ? ' more' : ''} ${spare === 1 ? 'failure' : 'failures'}`
-  const tolerance = spare < 0 ? 'the cluster has no quorum' : `the cluster tolerates ${failures}`
+  const tolerance = spare < 0 ? 'the other voters are not a quorum' : `the cluster tolerates ${failures}`
   if (down.length === 0) return tolerance
   return `${down.join(', ')} ${down.length === 1 ? 'is' : 'are'} unreachable, and ${tolerance}`
 }

@@ -18,7 +18,7 @@ import {
   isAccessMigration,
   readMemberConfigs,
 } from '../common/member-configs.ts'
-import { groupByMessage, leaderOf, nodeHeader, nodeRows } from '../output/node-status.ts'
+import { describeNoLeader, groupByMessage, leaderOf, nodeHeader, nodeRows } from '../output/node-status.ts'
 import type { NodeStatus } from '../output/node-status.ts'
 import { queryNodes, queryPauses, checkAdmitted, checkOneCluster } from '../common/nodes.ts'
 import { probe } from '../common/probe.ts'
@@ -78,14 +78,9 @@ export async function showStatus(cluster: Cluster, { strict }: { readonly strict
 }
 
 function whyNoLeader(nodes: readonly NodeStatus[]): string {
-  const answered = nodes.filter((node) => node.kind === 'answered')
-  if (answered.length === 0)
+  if (nodes.every((node) => node.kind === 'silent'))
     return 'no node responded. Check --endpoints (or HOLDFAST_ENDPOINTS), or start a local node with `holdfast dev`'
-  const respondingIds = answered.map(({ view }) => view.self)
-  const areAllUp =
-    answered.length === nodes.length &&
-    answered.every(({ view }) => view.members.every(({ id }) => respondingIds.includes(id)))
-  return `the cluster has no leader with a quorum. ${areAllUp ? 'All nodes are running; check their logs' : 'Start the nodes that are down'}`
+  return describeNoLeader(nodes)
 }
 
 /** Asks a node that has not joined a cluster for the reason, which it reports at /readyz. */
@@ -100,7 +95,7 @@ function notLoadedRemarks(nodes: readonly NodeStatus[]): readonly string[] {
   const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))
   return views
     .filter(({ isLoaded }) => isLoaded === false)
-    .map(({ self }) => printable(`${self} has not loaded its data yet, and does so when the cluster has a leader`))
+    .map(({ self }) => printable(`${self} has not loaded its data yet, and does so when it has a leader`))
 }
 
 function statusLines(nodes: readonly NodeStatus[]): readonly string[] {

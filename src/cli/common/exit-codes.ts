@@ -20,7 +20,7 @@ export const exitCodes: Readonly<Record<ExitReason, { readonly code: number; rea
   usage: { code: 112, meaning: 'an argument is missing or invalid; nothing was done' },
   not_acquired: { code: 113, meaning: 'the lock was not acquired within --wait; no command was started' },
   lost: { code: 114, meaning: 'the lock was lost or is not held; any command under it was terminated' },
-  unreachable: { code: 115, meaning: 'no node responded, or the cluster is unavailable; nothing was done' },
+  unreachable: { code: 115, meaning: 'no node responded, or none could serve the request; nothing was done' },
   outcome_unknown: {
     code: 116,
     meaning: 'the outcome of the request is unknown; it is safe to retry, except for `holdfast file update`',

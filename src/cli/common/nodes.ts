@@ -16,7 +16,7 @@ import type { Cluster } from './connection.ts'
 import { Failure } from './failures.ts'
 import { probe } from './probe.ts'
 import type { ProbeEnvironment } from './probe.ts'
-import { behindGateway } from '../output/node-status.ts'
+import { behindGateway, describeNoLeader } from '../output/node-status.ts'
 import type { NodeStatus } from '../output/node-status.ts'
 import { printable } from '../output/table.ts'
 
@@ -261,7 +261,7 @@ export async function requireLeader(cluster: Cluster): Promise<readonly NodeStat
   }
   throw new Failure(
     'unreachable',
-    'the cluster has no leader with a quorum. Nothing was done. Start the voters that are down; if half or more are permanently lost, see `holdfast recover --help`',
+    `${describeNoLeader(first)}. Nothing was done. Only if half or more of the voters are permanently lost, see \`holdfast recover --help\``,
   )
 }
 

@@ -1,6 +1,6 @@
 // The result of querying one node, and the functions that derive the leader and the node table from such results.
 import type { ClusterStatus } from '../../client/internal.ts'
-import { bytesText } from './table.ts'
+import { bytesText, printable } from './table.ts'
 import type { Cell } from './table.ts'
 
 /** `status --json` prints these objects, so scripts depend on the fields and on the values of `why`. */
@@ -40,6 +40,22 @@ export function leaderOf(nodes: readonly NodeStatus[]): string | null {
     if (voters.filter(({ id }) => followers.has(id)).length * 2 > voters.length) return leader
   }
   return null
+}
+
+/**
+ * Says that no leader was found, and what to do. It speaks for the cluster only if every member has responded, because
+ * the others may be on the far side of a network partition, and have a quorum there.
+ */
+export function describeNoLeader(nodes: readonly NodeStatus[]): string {
+  const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
+  const responding = new Set(views.map(({ self }) => self))
+  const missing = new Set(views.flatMap(({ members }) => members.map(({ id }) => id))).difference(responding)
+  if (missing.size === 0) return 'the cluster has no leader with a quorum. All members are running; check their logs'
+  const names = (ids: ReadonlySet<string>): string => printable([...ids].join(', '))
+  return (
+    `no leader with a quorum is known to ${names(responding)}. The members that did not respond (${names(missing)}) ` +
+    'may still be granting locks. Check them from their own hosts, and start those that are down'
+  )
 }
 
 export const nodeHeader = ['NODE', 'ROLE', 'TERM', 'LEADER', 'COMMIT', 'APPLIED', 'LOG', 'ADDRESS', 'VERSION']

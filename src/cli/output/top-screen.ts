@@ -58,7 +58,7 @@ export function screenOf(now: Snapshot, before: Snapshot | null, size: Size): re
     lines.push(...titled(pauseLines(pauses.slice(0, pausesShown), { cellMax })))
   }
   if (now.locks === null) {
-    lines.push(plain(''), plain('Cannot list locks and queues: the cluster is unavailable.'))
+    lines.push(plain(''), plain('Cannot list locks and queues: no node that can be reached has served the request.'))
     return fit(lines, size)
   }
   const [deadlock, ...others] = now.deadlocks ?? []
@@ -87,7 +87,7 @@ function headline(now: Snapshot, before: Snapshot | null): string {
   const terms = views.map(({ term }) => term)
   const parts = [
     `holdfast ${now.at.toISOString().slice(11, 19)}`,
-    leader === null ? 'no leader' : `leader ${leader}, term ${Math.max(...terms)}`,
+    leader === null ? 'no known leader' : `leader ${leader}, term ${Math.max(...terms)}`,
     `${views.length + notChosen.length} of ${Math.max(members, now.nodes.length)} nodes`,
   ]
   const rate = before === null ? null : entriesPerSecond(now, before)

@@ -21,7 +21,7 @@ export async function start(layout: Layout, node: number): Promise<void> {
   await ensureStarted(layout, node)
   // A node that responds may still exit, if its peers reject it or its disk is damaged.
   if (!(await becomesReady(layout, node, quorumWaitMs)))
-    say(`n${node} is not ready yet: the cluster may have no quorum, or the node may be catching up`)
+    say(`n${node} is not ready yet: it may be unable to reach a quorum, or be catching up`)
   sayListening(layout, node)
 }
 

@@ -51,7 +51,7 @@ export class OutageLogger {
     const report = (why: string, advice = ''): void =>
       host.report({ level: 'error', message: `${why}: this node cannot grant or renew locks${advice}`, details })
     if (unreachable.length * 2 >= voters.length) return report('quorum lost')
-    if (notDialing.length === 0) return report('no leader has a quorum')
+    if (notDialing.length === 0) return report('no leader is known')
     report(
       `some voters are reachable, but cannot connect to this node (${notDialing.join(', ')})`,
       `. If its peer address has changed, run: holdfast members move ${self} ${roster.givenAddress ?? ''}`,

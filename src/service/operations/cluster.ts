@@ -298,7 +298,7 @@ function memberProblem(
     case 'takingOver':
       return {
         code: 'no_leader',
-        detail: 'nothing was done: the membership can change only while the cluster has a quorum and a leader',
+        detail: 'nothing was done: this node found no leader that can change the membership now',
       }
     case 'unknown':
       return {

@@ -192,7 +192,10 @@ t.test('if all nodes are down, status and ls fail, and top says so', async (t) =
   await Promise.all(cluster.nodes.map((node) => node.kill()))
   t.match(await holdfast(t, ['status'], here), { code: 115, err: /no node responded/, out: /down/ })
   t.match(await holdfast(t, ['ls', '--timeout', '500ms'], here), { code: 115, out: /^$/ })
-  t.match(await holdfast(t, ['top', '--once'], here), { code: 0, out: /no leader[^]*the cluster is unavailable/ })
+  t.match(await holdfast(t, ['top', '--once'], here), {
+    code: 0,
+    out: /no known leader[^]*no node that can be reached/,
+  })
 })
 
 t.test('without a quorum, commands report that and say that nothing was done', async (t) => {
@@ -211,11 +214,14 @@ t.test('without a quorum, commands report that and say that nothing was done', a
   ])
   t.match(status, {
     code: 115,
-    err: /^holdfast: n1 has not loaded its data yet.*\nholdfast: the cluster has no leader with a quorum. Start the nodes that are down\n$/,
+    err: /^holdfast: n1 has not loaded its data yet.*\nholdfast: no leader with a quorum is known to n1\. .* may still be granting locks\. .* start those that are down\n$/,
   })
   t.match(backup, { code: 115, err: /--stale/ })
   for (const change of changes)
-    t.match(change, { code: 115, err: /the cluster has no leader with a quorum. Nothing was done.*holdfast recover/ })
+    t.match(change, {
+      code: 115,
+      err: /known to n1.* may still be granting locks.* Nothing was done.*holdfast recover/,
+    })
 })
 
 t.test('a change is not sent if a node that had no leader stops responding', async (t) => {
@@ -230,7 +236,7 @@ t.test('a change is not sent if a node that had no leader stops responding', asy
   const args = ['replace-disk', 'n2', 'a'.repeat(32), '--timeout', '4s']
   t.match(await holdfast(t, args, environmentFor(`127.0.0.1:${port}`)), {
     code: 115,
-    err: /no leader with a quorum. Nothing was done/,
+    err: /no leader with a quorum.* Nothing was done/,
   })
   t.same(new Set(methods), new Set(['GET']))
 })

@@ -115,7 +115,10 @@ t.test('a leader without a quorum is not shown as leader', async (t) => {
     },
     { kind: 'silent', url: 'http://n2', why: 'no answer' },
   ]
-  t.match(text(snapshot({ nodes: alone, locks: null })), /no leader {3}1 of 3 nodes[^]*the cluster is unavailable/)
+  t.match(
+    text(snapshot({ nodes: alone, locks: null })),
+    /no known leader {3}1 of 3 nodes[^]*no node that can be reached/,
+  )
 })
 
 t.test('the output fits a screen of any size', async (t) => {

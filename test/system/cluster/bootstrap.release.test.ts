@@ -51,7 +51,7 @@ t.test(
     t.match(await call(`${node.url}/readyz`, { method: 'GET' }), { status: 503, body: { detail: /--no-bootstrap/ } })
     const { err } = await holdfast(t, ['status', '--endpoints', node.url])
     t.match(err, /n1: the data directory is empty/)
-    t.notMatch(err, /Start the nodes/)
+    t.notMatch(err, /start those that are down/)
     await node.stop()
     t.equal(node.log.match(/member of cluster/g)?.length, 1)
 
