@@ -34,7 +34,12 @@ export const Problem = Type.Object(
     instance: Type.Optional(
       Type.String({ description: "id of this occurrence, which also appears in the node's log" }),
     ),
-    field: Type.Optional(Type.String({ description: 'the invalid field of the body, path, query or headers' })),
+    field: Type.Optional(
+      Type.String({
+        description:
+          'the invalid field of the body, path, query or headers; with `overloaded`, `authorization` if the node cannot verify the access key or JWT now',
+      }),
+    ),
     requestId: Type.Optional(Type.String()),
     session: Type.Optional(orNull(SessionId)),
     token: TokenInProblem,

@@ -15,11 +15,13 @@ let cluster = null
  * of an action succeeded, or `changed` if an action was not sent because its target had changed.
  */
 export class ApiError extends Error {
-  /** @param {{ code: string, detail: string, reason?: string }} problem */
-  constructor({ code, detail, reason }) {
+  /** @param {{ code: string, detail: string, reason?: string, field?: string }} problem */
+  constructor({ code, detail, reason, field }) {
     super(detail)
     this.code = code
     this.reason = reason
+    /** The node does not accept the access key, but cannot rule out that other nodes do. */
+    this.isKeyUnverified = code === 'overloaded' && field === 'authorization'
   }
 }
 

@@ -63,8 +63,8 @@ export function isLoading({ data, failure }) {
 }
 
 /** Whether an error is a temporary outage, during which the page keeps its last response. @param {ApiError} failure */
-export function isOutage({ code }) {
-  return ['unreachable', 'no_leader', 'overloaded'].includes(code)
+export function isOutage({ code, isKeyUnverified }) {
+  return ['unreachable', 'no_leader', 'overloaded'].includes(code) && !isKeyUnverified
 }
 
 /**

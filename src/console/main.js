@@ -1,5 +1,5 @@
 // Entry point of the console: handles sign-in and maps routes to pages.
-import { html, render, useLayoutEffect, useState } from './preact.js'
+import { html, render, useLayoutEffect, useRef, useState } from './preact.js'
 import { storedKey, storeKey } from './access-key.js'
 import { noteQuorum } from './api.js'
 import { ClusterPage } from './cluster-page.js'
@@ -21,7 +21,7 @@ import { useScrollPosition } from './scroll.js'
 import { SessionPage } from './session-page.js'
 import { SessionsPage } from './sessions-page.js'
 import { isStale, Staleness } from './staleness.js'
-import { Account, ReadScope, SignIn } from './sign-in.js'
+import { Account, ReadScope, SignIn, UnverifiedKey } from './sign-in.js'
 
 /** @import { Caller } from './responses.d.ts' */
 
@@ -57,6 +57,8 @@ function Console() {
   const [wantsSignIn, setWantsSignIn] = useState(false)
   /** @type {import('./live.js').Live<Caller>} */
   const { data: caller, failure } = useLive((read) => read('v1/access'), [key], { hasEvents: false })
+  const acceptedKey = useRef(/** @type {string | null} */ (null))
+  if (caller !== null) acceptedKey.current = key
   const changeKey = (/** @type {string | null} */ next) => {
     storeKey(next)
     setKey(next)
@@ -77,6 +79,10 @@ function Console() {
     key !== null &&
     failure !== null &&
     html`<div class="aside"><button onClick=${() => changeKey(null)}>Sign out</button></div>`
+  if (failure?.isKeyUnverified)
+    return html`<${Layout} header=${signOut}
+      ><${UnverifiedKey} failure=${failure} hasWorked=${acceptedKey.current === key}
+    /><//>`
   if (caller === null)
     return html`<${Layout} header=${signOut}><div role="status">${failure && failureNotice(null, failure)}</div><//>`
   const account = html`<${Account}
@@ -84,7 +90,8 @@ function Console() {
     signIn=${() => setWantsSignIn(true)}
     signOut=${() => changeKey(null)}
   />`
-  return html`<${Pages} caller=${caller} account=${account} />`
+  // During an outage the pages keep their data, which a key that has lost a permission may no longer read.
+  return html`<${Pages} key=${JSON.stringify(caller.rights.read)} caller=${caller} account=${account} />`
 }
 
 /** @param {{ caller: Caller, account: unknown }} props */

@@ -33,6 +33,20 @@ export function SignIn({ rejection, needsKey, onKey }) {
   </form>`
 }
 
+/**
+ * Replaces all data while the node cannot verify the key. The key is kept, because the node may only be behind the others.
+ * @param {{ failure: Error, hasWorked: boolean }} props
+ */
+export function UnverifiedKey({ failure, hasWorked }) {
+  const why = hasWorked
+    ? 'The node accepted this key before, so it may have been removed. The node cannot confirm that now.'
+    : sentence('The last request failed', failure.message)
+  return html`<${Title} text="This node does not accept your key" />
+    <p role="alert" class="notice bad">
+      ${`${why} The console shows no data, and retries every two seconds. Sign out to use another key.`}
+    </p>`
+}
+
 /** Strips a pasted `Bearer` or `HOLDFAST_KEY=` prefix. Throws if the node rejects the key. @param {string} typed */
 async function verifyKey(typed) {
   const key = typed.replace(/^\s*(bearer\s|(export\s+)?HOLDFAST_KEY=)/i, '').replaceAll(/[\s"']/g, '')

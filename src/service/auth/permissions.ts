@@ -65,7 +65,11 @@ export function reliesOnOwnerless(
 }
 
 export function unauthenticated({ kind, why }: Exclude<AuthnResult, { kind: 'proven' }>): ProblemDetails {
-  return { code: kind === 'unchecked' ? 'overloaded' : 'unauthenticated', detail: `nothing was done: ${why}` }
+  const detail = `nothing was done: ${why}`
+  // Clients retry `overloaded` at another node. The field tells them that the credential is the cause, and not the load.
+  return kind === 'unchecked'
+    ? { code: 'overloaded', detail, field: 'authorization' }
+    : { code: 'unauthenticated', detail }
 }
 
 /** Whether the call may act on another identity's grants. A session can hold any lock, so it needs all locks. */

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import type { Test } from 'tap'
 import { TestCluster } from '../../../src/testing/index.ts'
-import { call } from '../../support/processes/http-client.ts'
+import { call, callCluster } from '../../support/processes/http-client.ts'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
 import { authority, days, issuePeerTls } from '../../support/tls/test-certificates.ts'
 import { column, launch, open, sizes, visit } from './browser.ts'
@@ -137,18 +137,32 @@ t.test('the members are unknown while the node does not respond, and so is the d
   }
 })
 
-t.test('a node that cannot check a key without a quorum is not called unresponsive', async (t) => {
+t.test('a key that is removed or restricted during an outage clears the screen', async (t) => {
   const file = writeAccessFile(t.testdir())
   const cluster = await ProcessCluster.prepare(t, 3, { 'access-file': file })
   await startWithPeerTls(t, cluster, () => 365)
-  const page = await open(t, browser, cluster.node('n1').url)
+  const { url } = cluster.node('n1')
+  const headers = { authorization: `Bearer ${keys.admin.key}` }
+  await callCluster(`${url}/v1/pauses`, { headers, body: { scope: 'billing/', reason: 'wrong totals' } })
+  await callCluster(`${url}/v1/locks/payroll/acquire`, { headers, body: { owner: 'web-1', ttlMs: 600_000 } })
+  const page = await open(t, browser, url)
   await enterKey(page, keys.billing.key)
-  await page.getByText('tolerates 1 failure').waitFor()
+  await page.getByText('wrong totals').waitFor()
+  const restricted = await open(t, browser, `${url}/#/lock?name=payroll`)
+  await enterKey(restricted, keys.admin.key)
+  await restricted.getByText('Held by').waitFor()
   for (const id of ['n2', 'n3']) await cluster.node(id).kill()
   await page.getByRole('heading', { name: 'n1 cannot reach a quorum' }).waitFor()
   const { billing: _, ...identities } = JSON.parse(readFileSync(file, 'utf8')).identities
-  writeFileSync(file, JSON.stringify({ identities }))
-  await page.getByRole('heading', { name: 'n1 cannot serve the console' }).waitFor()
+  writeFileSync(
+    file,
+    JSON.stringify({ identities: { ...identities, admin: { read: ['billing/'], keys: identities.admin.keys } } }),
+  )
+  await page.getByRole('heading', { name: 'This node does not accept your key' }).waitFor()
+  t.notMatch(await page.locator('body').innerText(), /billing|wrong totals|may also be new/)
+  t.same(await findings(page), [])
+  await restricted.getByText('This key can read billing/.').waitFor()
+  t.notMatch(await restricted.content(), 'web-1')
   await page.reload()
   await page.getByText('The last request failed').waitFor()
   await t.resolves(page.getByRole('button', { name: 'Sign out' }).waitFor(), 'another key can be tried')

@@ -86,7 +86,10 @@ t.test('a node that may be behind never denies a new key or permission for good'
         follower.begin(ann.key, 'acquireLock', { params: { lock: 'c/1' }, body: {} }),
       ]),
     )
-    t.match(responses, [{ code: 'overloaded', detail: /may also be new/ }, { code: 'no_leader' }])
+    t.match(responses, [
+      { code: 'overloaded', field: 'authorization', detail: /may also be new/ },
+      { code: 'no_leader' },
+    ])
   }
   heal()
   await time.until(() => follower.member.isReady, 'the node is back')
