@@ -67,6 +67,7 @@ const Partition = Type.Object(
         identity: Identity,
         token: Token,
         heldMs: count('time since the grant'),
+        revokedEndsInMs: Type.Optional(count('only if the grant was revoked: the time until its lease expires')),
       }),
     ),
   },

@@ -45,6 +45,7 @@ export function reportOf(parts) {
  * @property {(reason: string, form: FormData) => Promise<unknown>} action may throw an ApiError, and must be safe to retry unless it `startsWork`
  * @property {unknown} children the consequences
  * @property {boolean} [isLoading] whether the consequences are still being read, so that they cannot be confirmed yet
+ * @property {boolean} [hasNoEffect] whether the action would change nothing now, so that it cannot be confirmed
  * @property {View} [change] what has happened to the target since the dialog was opened
  * @property {unknown} [fields] further controls, whose values `action` gets as its second argument
  * @property {boolean} [startsWork] such an action takes nothing from a holder, so it needs no reason
@@ -59,6 +60,7 @@ export function ConfirmDialog(props) {
     action,
     children,
     isLoading,
+    hasNoEffect,
     change,
     fields,
     startsWork,
@@ -95,7 +97,10 @@ export function ConfirmDialog(props) {
     <p role="alert" class="failure">${failure && outcomeOf(failure, startsWork ? checkFirst : null)}</p>
     <div class="choice">
       ${isPending ? html`<p role="status" class="quiet">Waiting for the cluster…</p>` : html`<button type="button" onClick=${close}>${failure === null ? 'Cancel' : 'Close'}</button>`}
-      <button class=${startsWork ? null : `filled ${tone}`} disabled=${isLoading || isPending || isSettled}>
+      <button
+        class=${startsWork ? null : `filled ${tone}`}
+        disabled=${isLoading || hasNoEffect || isPending || isSettled}
+      >
         ${label}
       </button>
     </div>

@@ -13,6 +13,19 @@ export function duration(ms) {
   return durationWithSpaces(ms).replaceAll(' ', '\u00a0')
 }
 
+/** Formats an upper bound, which must not be rounded down. @param {number} ms */
+export function durationAtMost(ms) {
+  const unit = smallestUnit(ms)
+  return duration(Math.ceil(ms / unit) * unit)
+}
+
+/** The smallest unit that `duration` shows. @param {number} ms */
+function smallestUnit(ms) {
+  if (ms < 10 * minute) return second
+  if (ms < day) return minute
+  return ms < 10 * day ? hour : day
+}
+
 /** @param {number} ms */
 function durationWithSpaces(ms) {
   if (ms < second) return 'under 1 s'

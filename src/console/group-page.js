@@ -1,13 +1,13 @@
 // The page of one partition group: the partitions that are not running and why, the workers, and the assignment.
 import { html } from './preact.js'
 import { Card, empty, healthBadge, loaded, Name, sessionLink, Title } from './components.js'
-import { duration, number, pluralize } from './format.js'
+import { duration, durationAtMost, number, pluralize } from './format.js'
 import { ownerName, withheldUntil } from './holders.js'
 import { useLive } from './live.js'
 import { runningBadge } from './partitions-page.js'
-import { PauseButton, pausedBadge, PauseNotice } from './pauses.js'
+import { PauseButtons, pausedBadge, PauseNotices } from './pauses.js'
 import { linkTo } from './router.js'
-import { asLastKnown } from './staleness.js'
+import { asLastKnown, unlessStale } from './staleness.js'
 import { collator, pagedTable } from './table.js'
 
 /** @import { Tone } from './components.js' */
@@ -44,16 +44,16 @@ export function GroupPage({ query, caller }) {
   const live = useLive((read) => read(path), [path])
   const isKnown = live.data !== null && live.data.partitionCount > 0
   const isPaused = live.data?.paused === live.data?.partitionCount
-  const isRunning = live.data?.partitions.some(({ holder }) => holder !== null)
+  const pauses = live.data?.pauses ?? []
   return html`
     <${Title} text=${name} below="Partitions" copyLabel="group name">
       ${isKnown && live.data ? runningBadge(live.data) : null}
-      ${isKnown ? html`<${PauseButton} scope=${{ name: `${name}/partitions/`, isPrefix: true }} caller=${caller} isPaused=${isPaused} isRunning=${isRunning} />` : null}
+      ${isKnown ? html`<${PauseButtons} scope=${{ name: `${name}/partitions/`, isPrefix: true }} caller=${caller} pauses=${pauses} isPaused=${isPaused} />` : null}
     <//>
+    <${PauseNotices} pauses=${pauses} caller=${caller} />
     ${loaded(live, (group) =>
       isKnown
         ? html`
-            ${group.pauses.map((pause) => html`<${PauseNotice} key=${pause.scope} pause=${pause} caller=${caller} />`)}
             ${group.listsDiffer ? html`<p class="notice warn">The workers have different lists of partitions.</p>` : null}
             ${group.workerCount === 0 ? html`<${NoWorkers} ...${group} />` : html`<${NotRunning} ...${group} /><${Workers} ...${group} />`}
             <${Running} ...${group} />
@@ -113,8 +113,13 @@ function stateBadge({ state, actualState = 'unassigned' }) {
 }
 
 /** @param {Partition} partition */
-function explanation({ state, withheldBy, cause, ...partition }) {
+function explanation({ state, withheldBy, cause, holder, ...partition }) {
   const actualState = partition.actualState ?? state
+  if (holder?.revokedEndsInMs !== undefined)
+    return unlessStale(
+      `Its lock is revoked, and expires in ${durationAtMost(holder.revokedEndsInMs)} at the latest.`,
+      'Its lock is revoked.',
+    )
   if (cause !== undefined) return `Its work keeps failing: ${cause}`
   if (actualState === 'running') return 'Its work continues until its lock is revoked.'
   if (actualState === 'unassigned' && withheldBy !== undefined) return `It waits for ${withheldUntil[withheldBy]}.`

@@ -3,7 +3,7 @@ import { html } from './preact.js'
 import { call } from './api.js'
 import { definitionList, metadataText, Name } from './components.js'
 import { ActionButton, ConfirmDialog, reportOf } from './confirm-dialog.js'
-import { ownerName } from './holders.js'
+import { ownerName, revocationTiming } from './holders.js'
 import { isLoading, useLive } from './live.js'
 import { otherLosses, readRevokedSessions, unannouncedSessions } from './revoked-sessions.js'
 
@@ -44,12 +44,11 @@ export function holderButtons(target, object = '') {
 /** @param {Target} target */
 function Revoke(target) {
   const { lock, holder } = target
-  const { change, nextWaiter } = useCurrentState(target)
+  const { current, change, nextWaiter } = useCurrentState(target)
   /** @type {Live<import('./revoked-sessions.js').RevokedSessions>} */
   const sessions = useLive((read) => readRevokedSessions(read, [holder]), [], { hasEvents: false })
   const action = async (/** @type {string} */ reason) =>
     reportOf([unannouncedSessions([await send('revoke', target, reason)], sessions.data)])
-  const effect = ` ${holder.redisKey ? '' : 'is notified and '}can no longer renew `
   return html`<${ConfirmDialog}
     label="Revoke this lock"
     tone="good"
@@ -57,8 +56,8 @@ function Revoke(target) {
     change=${change}
     isLoading=${isLoading(sessions)}
   >
-    <p>${[html`<b>${ownerName(holder)}</b>`, effect, html`<${Name} text=${lock.lock} />`, '.']}</p>
-    ${grantDetails(holder)} ${nextWaiter}
+    <p>${[html`<b>${ownerName(holder)}</b>`, ' can no longer renew ', html`<${Name} text=${lock.lock} />`, '.']}</p>
+    ${revocationTiming([current ?? holder])} ${grantDetails(holder)} ${nextWaiter}
     <p>
       The next holder gets the lock only after it is released or its lease expires, so two grants never overlap. Work
       that ignores the loss can still overlap with the next holder, and needs a guard.
@@ -116,6 +115,7 @@ function useCurrentState({ lock, holder, readLock }) {
   const next = queue.find(({ position }) => position === 1)
   const current = holders.find(({ token }) => token === holder.token)
   return {
+    current,
     change: changeOf(holder, current),
     nextWaiter: next && html`<p><b>${ownerName(next)}</b> is next in the queue.</p>`,
   }

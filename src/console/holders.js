@@ -1,7 +1,7 @@
 // Short descriptions of lock holders and waiters.
 import { html } from './preact.js'
 import { badge, healthBadge, Name } from './components.js'
-import { duration, pluralize } from './format.js'
+import { duration, durationAtMost, pluralize } from './format.js'
 import { unlessStale } from './staleness.js'
 
 /** @import { Holder, LockSummary } from './responses.d.ts' */
@@ -78,10 +78,33 @@ export function livenessBadge({ alive, silentMs = 0, revoked, neverExpires }) {
 export function endText({ expiresInMs, endsInMs = Infinity, neverExpires, revoked }) {
   if (neverExpires) return 'never'
   if (revoked || endsInMs <= expiresInMs)
-    return unlessStale(`in ${duration(Math.min(endsInMs, expiresInMs))} at the latest`)
-  const latest = endsInMs === Infinity ? '' : `, in ${duration(endsInMs)} at the latest`
+    return unlessStale(`in ${durationAtMost(Math.min(endsInMs, expiresInMs))} at the latest`)
+  const latest = endsInMs === Infinity ? '' : `, in ${durationAtMost(endsInMs)} at the latest`
   return unlessStale(`in ${duration(expiresInMs)} unless renewed${latest}`)
 }
+
+/** How long a holder can keep its lock after a revocation. It may renew just before, so this is its TTL. @param {Holder} holder */
+function revokedHoldMs({ expiresInMs, silentMs = 0, endsInMs = Infinity }) {
+  return Math.min(expiresInMs + silentMs, endsInMs)
+}
+
+/**
+ * Says when holders learn of a revocation, and how long they can keep their locks. A node does not know which holders
+ * listen for notices.
+ * @param {readonly Holder[]} holders
+ */
+export function revocationTiming(holders) {
+  const expiring = holders.filter(({ neverExpires }) => !neverExpires)
+  if (expiring.length === 0) return null
+  const heldMs = expiring.reduce((longest, holder) => Math.max(longest, revokedHoldMs(holder)), 0)
+  const notice = holders.every(({ redisKey }) => redisKey) ? redisNotice : revocationNotice
+  const locks = holders.length === 1 ? 'The lock' : 'A lock'
+  return html`<p>${[`${notice} ${locks} can stay held for up to `, html`<b>${durationAtMost(heldMs)}</b>`, '.']}</p>`
+}
+
+export const revocationNotice =
+  'A connected Holdfast client is notified at once. Any other holder, such as a script, finds out only when it next renews.'
+const redisNotice = 'A Redis client is not notified, and finds out only when it next extends its key.'
 
 /** @type {import('./table.js').Column<{ sequence: number }>} */
 export const sequenceColumn = {

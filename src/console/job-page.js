@@ -1,20 +1,20 @@
 // The page of one job: its schedule, its recent runs and the causes of failed attempts. Operators can start runs here.
 import { html } from './preact.js'
 import { mayOperate } from './access-key.js'
-import { call } from './api.js'
+import { call, withQuery } from './api.js'
 import { badge, Card, definitionList, empty, loaded, Name, runName, Title } from './components.js'
-import { ActionButton, ConfirmDialog } from './confirm-dialog.js'
+import { ActionButton, ConfirmDialog, reportOf } from './confirm-dialog.js'
 import { duration, pluralize, timestamp } from './format.js'
 import { ownerName } from './holders.js'
 import { fillPage, Switch } from './lists.js'
-import { useLive } from './live.js'
+import { isLoading, useLive } from './live.js'
 import { currentCursor, Pager } from './pager.js'
-import { PauseButton, PauseNotice, pausedBadge, withheldBadge } from './pauses.js'
+import { PauseButtons, PauseNotices, pausedBadge, readPausesOfLock, withheldBadge } from './pauses.js'
 import { linkTo } from './router.js'
 import { asLastKnown } from './staleness.js'
 import { pagedTable, table } from './table.js'
 
-/** @import { Caller, Job, Run } from './responses.d.ts' */
+/** @import { Caller, Job, Pause, Run } from './responses.d.ts' */
 
 /** The API cannot filter runs by state, so the console searches this many responses for each page of failed runs. */
 const callsPerPageMax = 20
@@ -24,9 +24,9 @@ const views = { 'All runs': { only: null }, 'Failed runs': { only: 'failed' } }
 export function JobPage({ query, caller }) {
   const name = query.get('name') ?? ''
   const page = { cursor: currentCursor(), onlyFailed: query.get('only') === 'failed' }
-  /** @type {import('./live.js').Live<Job & { isRunning: boolean }>} */
+  /** @type {import('./live.js').Live<Job & { isRunning: boolean, pauses: readonly Pause[] }>} */
   const live = useLive((read) => readJob(read, name, page), [name, page], { hasEvents: !page.onlyFailed })
-  const { waiting = 0, schedule, pause, withheldBy, isRunning, cursor: next } = live.data ?? {}
+  const { waiting = 0, schedule, pause, pauses = [], withheldBy, isRunning, cursor: next } = live.data ?? {}
   // A cluster that reports no schedule field cannot start runs either.
   const mayStart = mayOperate(caller, name) && schedule !== undefined
   const none = `This job has no ${page.onlyFailed ? 'failed' : 'recorded'} runs${(page.cursor ?? next) ? ' on this page' : ''}.`
@@ -35,9 +35,9 @@ export function JobPage({ query, caller }) {
       ${pause ? pausedBadge(isRunning) : withheldBy && withheldBadge(withheldBy)}
       ${waiting === 0 ? null : badge(withheldBy ? 'plain' : 'warn', pluralize(waiting, 'waiter'))}
       <${Switch} options=${views} current=${page.onlyFailed ? 'Failed runs' : 'All runs'} />
-      ${live.data && html`<${PauseButton} scope=${{ name, isPrefix: false }} caller=${caller} isPaused=${pause !== undefined} isRunning=${isRunning} />`}
+      ${live.data && html`<${PauseButtons} scope=${{ name, isPrefix: false }} caller=${caller} pauses=${pauses} />`}
     <//>
-    <${PauseNotice} pause=${pause} caller=${caller} />
+    <${PauseNotices} pauses=${pauses} caller=${caller} />
     ${live.data && scheduleCard(live.data, mayStart)}
     <${Card} title="Runs" note=${html`<a href=${linkTo('lock', { name })}>View lock</a>`}>
       ${loaded(live, (job) => (job.runs.length === 0 ? empty(asLastKnown(none)) : runTable(job, mayStart)))}
@@ -67,7 +67,8 @@ async function readJob(read, name, { cursor, onlyFailed }) {
     return { rows: onlyFailed ? runs.filter(hasFailed) : runs, cursor: next }
   }
   const page = await fillPage(readPart, { cursor, callsMax: callsPerPageMax })
-  return { ...job, isRunning: job.runs[0]?.state === 'running', runs: page.rows, cursor: page.cursor }
+  const pauses = await readPausesOfLock(read, { name, pause: job.pause })
+  return { ...job, pauses, isRunning: job.runs[0]?.state === 'running', runs: page.rows, cursor: page.cursor }
 }
 
 /**
@@ -82,7 +83,7 @@ function scheduleCard(job, mayStart) {
   return html`<${Card}>
     <div class="lead">
       <p>${job.pause ? 'After the resume, the latest due run starts. Earlier runs are skipped.' : due}</p>
-      ${overdue ? overdueBadge() : null} ${mayStart && startButton('Run now', { job, run: null })}
+      ${overdue ? overdueBadge() : null} ${mayStart && startButton('Run now', html`<${RunNow} job=${job} />`)}
     </div>
     ${definitionList({
       'What to check': overdue
@@ -107,44 +108,80 @@ export function overdueBadge() {
   return badge('bad', 'overdue', 'A run was due more than a minute ago, and none has begun since')
 }
 
-/** @typedef {{ job: Job, run: Run | null }} Start `run` is the run to retry, or null for an extra run */
-
 /**
  * @param {string} label
- * @param {Start} start
+ * @param {import('./preact.js').View} dialog
  */
-function startButton(label, start) {
-  return html`<span class="actions"><${ActionButton} dialog=${html`<${StartRun} ...${start} />`}>${label}<//></span>`
+function startButton(label, dialog) {
+  return html`<span class="actions"><${ActionButton} dialog=${dialog}>${label}<//></span>`
 }
 
-/** @param {Start} props */
-function StartRun({ job, run }) {
+/** @param {{ job: Job }} props */
+function RunNow({ job }) {
+  const path = pathOf(job.job)
+  /** @type {import('./live.js').Live<Job>} */
+  const live = useLive((read) => read(path), [path])
+  const pending = live.data === null ? undefined : pendingRun(live.data)
+  const action = async () => {
+    // Another operator may have been faster. The response then names that run, and looks like any other.
+    /** @type {Job} */
+    const { schedule } = await call(withQuery(path, { limit: 1 }))
+    const { run } = await call(`${path}/run-now`, { method: 'POST' })
+    return reportOf([schedule?.requested.includes(run) ? alreadyRequested(run, 'No run was added.') : null])
+  }
+  const extraRun = [html`<b><${Name} text=${job.job} /></b>`, ' gets an extra run. Its schedule does not change.']
+  return html`<${ConfirmDialog}
+    label="Run this job now"
+    startsWork
+    action=${action}
+    isLoading=${isLoading(live)}
+    hasNoEffect=${pending !== undefined}
+  >
+    ${pending === undefined ? html`<p>${extraRun}</p>` : alreadyRequested(pending, 'A second request adds no run.')}
+    <p>${startText(live.data ?? job)}</p>
+  <//>`
+}
+
+/** The requested run that has not begun, which the cluster does not duplicate. @param {Job} job with its first page of runs */
+function pendingRun({ schedule, runs, cursor }) {
+  // A retried run may be on a later page. Only the names of extra runs end in an offset.
+  const isNew = (/** @type {string} */ name) =>
+    runs.every((run) => run.name !== name) && (!cursor || name.endsWith('+00:00'))
+  return schedule?.requested.find(isNew)
+}
+
+/**
+ * @param {string} run
+ * @param {string} consequence
+ */
+function alreadyRequested(run, consequence) {
+  return html`<p>
+    ${['The run ', html`<b>${runName(run)}</b>`, ` is already requested, and has not begun. ${consequence}`]}
+  </p>`
+}
+
+/** @param {{ job: Job, run: Run }} props */
+function RetryRun({ job, run }) {
   const path = pathOf(job.job)
   /** @type {import('./live.js').Live<Job>} */
   const { data } = useLive((read) => read(path), [path])
-  const { schedule, pause, runs } = data ?? job
-  const action = () =>
-    run === null
-      ? call(`${path}/run-now`, { method: 'POST' })
-      : call(`${path}/retry`, { method: 'POST', body: { run: run.name } })
-  const what =
-    run === null
-      ? [html`<b><${Name} text=${job.job} /></b>`, ' gets an extra run. Its schedule does not change.']
-      : ['The run ', html`<b><${Name} text=${run.name} /></b>`, ' gets another attempt, without a backoff.']
-  const later = runs.find(({ name, token }) => name === run?.name && token !== run.token)
+  const current = data ?? job
+  const action = () => call(`${path}/retry`, { method: 'POST', body: { run: run.name } })
+  const later = current.runs.find(({ name, token }) => name === run.name && token !== run.token)
   return html`<${ConfirmDialog}
-    label=${run === null ? 'Run this job now' : 'Retry this run'}
+    label="Retry this run"
     startsWork
     action=${action}
     change=${later && `Another attempt has begun meanwhile. The state of the run is now “${stateName(later)}”.`}
   >
-    <p>${what}</p>
-    <p>${pause ? 'The job is paused, so nothing starts until it is resumed.' : startText(schedule)}</p>
+    <p>${['The run ', html`<b><${Name} text=${run.name} /></b>`, ' gets another attempt, without a backoff.']}</p>
+    <p>${startText(current)}</p>
   <//>`
 }
 
-/** The cluster does not know whether a scheduler is up. @param {Job['schedule']} schedule */
-function startText(schedule) {
+/** The cluster does not know whether a scheduler is up. @param {Job} job */
+function startText({ schedule, pause }) {
+  if (pause) return 'The job is paused, so nothing starts until it is resumed.'
   if (!schedule) return 'This job has no scheduler, so the attempt starts when a process next requests the run.'
   if (schedule.overdue) return 'The job is overdue, so its schedulers may be down. The run waits until one is up.'
   return 'If a scheduler is up, it starts the run within 10 seconds, or after the run in progress.'
@@ -160,7 +197,7 @@ function runTable(job, mayStart) {
   const retry = {
     title: 'Actions',
     kind: 'number unlabeled',
-    cell: (run) => (hasFailed(run) ? startButton('Retry', { job, run }) : null),
+    cell: (run) => (hasFailed(run) ? startButton('Retry', html`<${RetryRun} job=${job} run=${run} />`) : null),
   }
   return table({ label: 'Runs', rows: runs, keyOf: ({ token }) => token }, [
     { title: 'Run', cell: ({ name }) => html`<b>${runName(name)}</b>` },

@@ -23,12 +23,12 @@ import { endText, livenessBadge, modeText, ownerName, sequenceColumn, withheldUn
 import { useLive } from './live.js'
 import { waiterCount } from './locks-page.js'
 import { currentCursor, Pager } from './pager.js'
-import { PauseButton, pausedBadge, PauseNotice } from './pauses.js'
+import { PauseButtons, pausedBadge, PauseNotices, readPausesOfLock } from './pauses.js'
 import { linkTo } from './router.js'
 import { asLastKnown, unlessStale } from './staleness.js'
 import { table } from './table.js'
 
-/** @import { Caller, Holder, Lock } from './responses.d.ts' */
+/** @import { Caller, Holder, Lock, Pause } from './responses.d.ts' */
 /** @typedef {((holder: Holder, object?: string) => import('./preact.js').View) | null} Buttons null if the caller lacks the `operate` permission */
 
 /** @param {{ query: URLSearchParams, caller: Caller }} props */
@@ -37,21 +37,24 @@ export function LockPage({ query, caller }) {
   const path = `v1/locks/${encodeURIComponent(name)}`
   const cursor = currentCursor()
   const readLock = (/** @type {import('./live.js').Read} */ read) => readPage(read, { path, cursor })
-  /** @type {import('./live.js').Live<Lock>} */
-  const live = useLive(readLock, [path, cursor])
-  const isRunning = live.data !== null && isHeld(live.data)
+  const load = async (/** @type {import('./live.js').Read} */ read) => {
+    const lock = await readLock(read)
+    return { ...lock, pauses: await readPausesOfLock(read, { name, pause: lock.pause }) }
+  }
+  /** @type {import('./live.js').Live<Lock & { pauses: readonly Pause[] }>} */
+  const live = useLive(load, [path, cursor])
   /** @type {(lock: Lock) => Buttons} */
   const buttonsOf = (lock) =>
     mayOperate(caller, name) ? (holder, object) => holderButtons({ lock, holder, readLock }, object) : null
   return html`
     <${Title} text=${name} below="Locks" copyLabel="lock name">
-      ${live.data?.pause && pausedBadge(isRunning)}
-      ${live.data && html`<${PauseButton} scope=${{ name, isPrefix: false }} caller=${caller} isPaused=${live.data.pause !== undefined} isRunning=${isRunning} />`}
+      ${live.data?.pause && pausedBadge(isHeld(live.data))}
+      ${live.data && html`<${PauseButtons} scope=${{ name, isPrefix: false }} caller=${caller} pauses=${live.data.pauses} />`}
     <//>
     ${loaded(
       live,
       (lock) => html`
-        <${PauseNotice} pause=${lock.pause} caller=${caller} />
+        <${PauseNotices} pauses=${lock.pauses} caller=${caller} />
         <${HolderCard} lock=${lock} buttons=${buttonsOf(lock)} />
         ${waiterCount(lock) === 0 ? null : html`<${Deadlocks} lock=${name} />`}
         <${Queue} ...${lock} />

@@ -1,15 +1,19 @@
 // The locks page: lists locks that have holders or waiters, one page at a time, grouped into folders by default.
 import { html } from './preact.js'
-import { badge, Card, loaded, lockLink, Name, Title, uncheckedCard } from './components.js'
+import { badge, Card, empty, loaded, lockLink, Name, Title, uncheckedCard } from './components.js'
 import { duration, number, pluralize } from './format.js'
 import { heldFor, heldMs, holderNames, holderText, modeNames } from './holders.js'
 import { emptyList, NamePager, pageParams, Search, Switch, useLocks } from './lists.js'
-import { PauseButton, pausedBadge, PauseNotice, usePauses, withheldBadge } from './pauses.js'
+import { PauseButtons, pausedBadge, PauseNotices, PauseTable, usePauses, withheldBadge } from './pauses.js'
 import { linkWith } from './router.js'
-import { findPause, pausesOf } from './scopes.js'
+import { pausesOf, pausesWithin } from './scopes.js'
+import { asLastKnown } from './staleness.js'
 import { table } from './table.js'
 
 /** @import { Caller, Folder, LockSummary, Pause } from './responses.d.ts' */
+
+/** More pauses would push the locks off the screen. The overview lists them all. */
+const pausesShown = 5
 
 const views = {
   Folders: { view: null, only: null },
@@ -23,32 +27,43 @@ export function LocksPage({ query, caller }) {
   const only = query.get('only')
   const view = only ? 'Contended' : query.get('view') === 'flat' ? 'All' : 'Folders'
   const live = useLocks({ prefix, cursor, only, folders: view === 'Folders' ? 'true' : null })
-  const folder = prefix?.endsWith('/') ? { name: prefix, isPrefix: true } : null
+  const scope = { name: prefix ?? '', isPrefix: true }
   const allPauses = usePauses()
-  const pauses = pausesOf(prefix ?? '', allPauses.data ?? [])
+  const pauses = allPauses.data ?? []
   const isPage = Boolean(cursor ?? live.data?.cursor)
-  const isInUse = live.data !== null && live.data.locks.length + (live.data.folders?.length ?? 0) > 0
-  const noneText = `No ${prefix ? 'matching ' : ''}locks ${only ? 'have waiters' : 'are in use'}.`
-  const none = emptyList(noneText, { prefix, cursor }, only ? undefined : 'holdfast run hello -- sleep 60')
   return html`
     <${Title} text="Locks">
       <${Switch} options=${views} current=${view} />
       <${Search} prefix=${prefix} />
-      ${folder && allPauses.data && html`<${PauseButton} scope=${folder} caller=${caller} isPaused=${pauses.length > 0} isRunning=${isInUse} offersPause=${!findPause(folder, pauses)} />`}
+      ${isFolder(prefix) && allPauses.data && html`<${PauseButtons} scope=${scope} caller=${caller} pauses=${pauses} />`}
     <//>
     <${Breadcrumbs} prefix=${prefix ?? ''} />
-    ${pauses.map((pause) => html`<${PauseNotice} key=${pause.scope} pause=${pause} caller=${caller} />`)}
+    <${PauseNotices} pauses=${pausesOf(scope, pauses)} caller=${caller} />
+    <${PauseTable} pauses=${pausesWithin(scope, pauses)} caller=${caller} rowsMax=${pausesShown} />
     ${loaded(
       live,
       ({ locks, folders = [] }) => html`
         ${allPauses.data === null ? uncheckedCard('Pauses', allPauses) : null}
-        ${folders.length === 0 ? null : html`<${Folders} folders=${folders} pauses=${allPauses.data ?? []} />`}
+        ${folders.length === 0 ? null : html`<${Folders} folders=${folders} pauses=${pauses} />`}
         ${locks.length === 0 ? null : html`<${Card}>${lockTable(locks, { sort: sort || 'name', isPage })}<//>`}
-        ${locks.length + folders.length === 0 ? html`<${Card}>${none}<//>` : null}
+        ${locks.length + folders.length === 0 ? html`<${Card}>${noLocks({ prefix, cursor, only })}<//>` : null}
       `,
     )}
     <${NamePager} next=${live.data?.cursor} sort=${sort} />
   `
+}
+
+/** @param {string | null} prefix */
+function isFolder(prefix) {
+  return prefix?.endsWith('/') === true
+}
+
+/** @param {{ prefix: string | null, cursor: string | null, only: string | null }} page */
+function noLocks({ prefix, cursor, only }) {
+  const state = only ? 'have waiters' : 'are in use'
+  if (isFolder(prefix) && cursor === null) return empty(asLastKnown(`No locks in this folder ${state}.`))
+  const command = only ? undefined : 'holdfast run hello -- sleep 60'
+  return emptyList(`No ${prefix ? 'matching ' : ''}locks ${state}.`, { prefix, cursor }, command)
 }
 
 /**
@@ -80,7 +95,7 @@ function Folders({ folders, pauses }) {
   const content = (/** @type {Folder} */ { prefix, lockCount, hasMore }) => html`
     <svg viewBox="0 0 16 16" aria-hidden="true"><path d="M1.5 3h4.5l1.5 2h7v8h-13z" /></svg>
     <${Name} text=${prefix} />
-    ${pausesOf(prefix, pauses).length > 0 ? pausedBadge() : null}
+    ${pausesOf({ name: prefix, isPrefix: true }, pauses).length > 0 ? pausedBadge() : null}
     <span class="quiet">${hasMore ? `${number(lockCount)}+ locks` : pluralize(lockCount, 'lock')}</span>
   `
   return html`<ul class="folders" aria-label="Folders">

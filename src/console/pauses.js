@@ -1,15 +1,15 @@
-// Pauses in the console: the list on the overview, the notice on the page of a paused lock, and the buttons for both.
+// Pauses in the console: their lists, the notices on the page of a paused lock, and the buttons for both.
 import { html, useRef, useState } from './preact.js'
 import { ApiError, call, withQuery } from './api.js'
 import { badge, Card, definitionList, Name, quoted, uncheckedCard } from './components.js'
 import { ActionButton, ConfirmDialog, reportOf } from './confirm-dialog.js'
 import { duration, timestamp } from './format.js'
-import { ownerName } from './holders.js'
+import { ownerName, revocationTiming } from './holders.js'
 import { isLoading, useLive } from './live.js'
 import { otherLosses, unannouncedSessions } from './revoked-sessions.js'
 import { linkTo } from './router.js'
-import { findPause, isInScope, mayOperateScope, overlaps, scopeFields, scopeOf } from './scopes.js'
-import { stopWork, useRevokedSessions } from './stop-work.js'
+import { findPause, isInScope, mayOperateScope, overlaps, pausesOf, scopeFields, scopeOf } from './scopes.js'
+import { isStoppable, readWork, stopWork, useStoppedWork } from './stop-work.js'
 import { table } from './table.js'
 
 /** @import { Caller, Lock, Pause, Paused } from './responses.d.ts' */
@@ -23,13 +23,31 @@ export function usePauses() {
   return useLive(async (read) => (await read('v1/pauses')).pauses, [], { hasEvents: false })
 }
 
+/**
+ * Reads all pauses of a lock. The response for a lock or a job names only the one that ends last.
+ * @param {import('./live.js').Read} read
+ * @param {{ name: string, pause: Pause | undefined }} lock
+ * @returns {Promise<readonly Pause[]>}
+ */
+export async function readPausesOfLock(read, { name, pause }) {
+  if (pause === undefined) return []
+  return pausesOf({ name, isPrefix: false }, (await read('v1/pauses')).pauses)
+}
+
 /** Hidden while there is none. @param {{ caller: Caller }} props */
 export function Pauses({ caller }) {
   const live = usePauses()
   if (live.data === null) return uncheckedCard('Pauses', live)
-  if (live.data.length === 0) return null
-  return html`<${Card} tone="warn" title="Paused" note="No new grants are made for these locks">
-    ${table({ label: 'Pauses', rows: live.data, keyOf: ({ scope }) => scope }, [
+  return html`<${PauseTable} pauses=${live.data} caller=${caller} />`
+}
+
+/** @param {{ pauses: readonly Pause[], caller: Caller, rowsMax?: number }} props */
+export function PauseTable({ pauses, caller, rowsMax = Infinity }) {
+  if (pauses.length === 0) return null
+  const rows = pauses.slice(0, rowsMax)
+  const note = rows.length < pauses.length ? html`<a href="#/">View all</a>` : 'No new grants are made for these locks'
+  return html`<${Card} tone="warn" title="Paused" note=${note}>
+    ${table({ label: 'Pauses', rows, keyOf: ({ scope }) => scope, count: pauses.length }, [
       { title: 'Scope', cell: scopeLink },
       { title: 'Reason', kind: 'detail', cell: ({ reason }) => reason && html`<${Name} text=${reason} />` },
       { title: 'Paused by', kind: 'minor', cell: operatorName },
@@ -44,9 +62,13 @@ export function Pauses({ caller }) {
   <//>`
 }
 
-/** Says who paused a lock, why and until when. @param {{ pause: Pause | undefined, caller: Caller }} props */
-export function PauseNotice({ pause, caller }) {
-  if (pause === undefined) return null
+/** Says for each pause who made it, why and until when. @param {{ pauses: readonly Pause[], caller: Caller }} props */
+export function PauseNotices({ pauses, caller }) {
+  return pauses.map((pause) => html`<${PauseNotice} key=${pause.scope} pause=${pause} caller=${caller} />`)
+}
+
+/** @param {{ pause: Pause, caller: Caller }} props */
+function PauseNotice({ pause, caller }) {
   return html`<${Card} tone="warn">
     <div class="lead">
       <p>${['Paused by ', html`<b>${operatorName(pause)}</b>`]}</p>
@@ -90,22 +112,31 @@ const durations = {
 }
 
 /**
- * Pauses the scope, or stops its work if it is already paused. Hidden if the caller may not operate the whole scope.
- * @param {{ scope: Scope, caller: Caller, isPaused?: boolean, isRunning?: boolean, offersPause?: boolean }} props
- * `offersPause`: a scope inside a wider pause may need one of its own, which outlasts it
+ * Pauses the scope, and stops its work once it is paused. A scope inside a wider pause can get one of its own, which
+ * outlasts it. Hidden if the caller may not operate the whole scope.
+ * @param {{ scope: Scope, caller: Caller, pauses: readonly Pause[], isPaused?: boolean }} props
+ * `isPaused`: whether all locks of the scope are paused, which several narrower pauses can also achieve
  */
-export function PauseButton({ scope, caller, isPaused = false, isRunning = false, offersPause = !isPaused }) {
+export function PauseButtons({ scope, caller, pauses, isPaused = pausesOf(scope, pauses).length > 0 }) {
   if (!mayOperateScope(caller, scope)) return null
   const dialog = html`<${PauseDialog} scope=${scope} />`
   const pause = html`<${ActionButton} title="Stop new grants" dialog=${dialog}>Pause<//>`
-  const stop = html`<${ActionButton} dialog=${html`<${StopDialog} scope=${scope} />`}>Stop running work<//>`
-  return [offersPause && pause, isPaused && isRunning && stop]
+  return [findPause(scope, pauses) ? null : pause, isPaused && html`<${StopButton} scope=${scope} />`]
+}
+
+/** Hidden if no holder is left to revoke. @param {{ scope: Scope }} props */
+function StopButton({ scope }) {
+  /** @type {import('./live.js').Live<import('./stop-work.js').Work>} */
+  const work = useLive((read) => readWork(read, scope), [scope], { hasEvents: false })
+  if (isLoading(work)) return html`<span class="visually-hidden loading">Loading</span>`
+  if (work.data !== null && !isStoppable(work.data)) return null
+  return html`<${ActionButton} dialog=${html`<${StopDialog} scope=${scope} />`}>Stop running work<//>`
 }
 
 /** @param {{ scope: Scope }} props */
 function PauseDialog({ scope }) {
   const [stopsWork, setStopsWork] = useState(false)
-  const sessions = useRevokedSessions(stopsWork ? scope : null)
+  const work = useStoppedWork(stopsWork ? scope : null)
   const other = findPause(scope, usePauses().data ?? [])
   // A retry meets the pause of the first attempt, so only the first result says what another operator did.
   const first = useRef(/** @type {Paused | null} */ (null))
@@ -116,7 +147,7 @@ function PauseDialog({ scope }) {
     const paused = await call('v1/pauses', { method: 'POST', body })
     first.current ??= paused
     const revocations = form.has('stop') ? await stopWork(scope, reason) : []
-    return reportOf([previousPause(first.current), unannouncedSessions(revocations, sessions.data)])
+    return reportOf([previousPause(first.current), unannouncedSessions(revocations, work.data)])
   }
   const fields = html`
     <label>
@@ -131,7 +162,7 @@ function PauseDialog({ scope }) {
       Stop running work
       <span class="quiet">Revokes the current holders. Otherwise they keep their locks, and their work continues.</span>
     </label>
-    ${stopsWork ? otherLosses(sessions, ({ lock }) => isInScope(lock, scope)) : null}
+    ${stopsWork ? stopEffects(work, scope) : null}
   `
   const change = other && [pauseText(other), ' Of two pauses, the one that ends later is kept.']
   return html`<${ConfirmDialog}
@@ -140,7 +171,7 @@ function PauseDialog({ scope }) {
     fields=${fields}
     action=${action}
     change=${change}
-    isLoading=${stopsWork && isLoading(sessions)}
+    isLoading=${stopsWork && isLoading(work)}
   >
     <p>The cluster makes no new grant for ${scopePhrase(scope)}. Waiters keep their order.</p>
   <//>`
@@ -169,21 +200,35 @@ function previousPause({ previous, kept }) {
 
 /** @param {{ scope: Scope }} props */
 function StopDialog({ scope }) {
-  const sessions = useRevokedSessions(scope)
+  const work = useStoppedWork(scope)
   const { data: pauses } = usePauses()
   const isResumed = pauses?.every((pause) => !overlaps(scopeOf(pause), scope))
   const action = async (/** @type {string} */ reason) =>
-    reportOf([unannouncedSessions(await stopWork(scope, reason), sessions.data)])
+    reportOf([unannouncedSessions(await stopWork(scope, reason), work.data)])
   return html`<${ConfirmDialog}
     label="Stop running work"
     tone="good"
     action=${action}
     change=${isResumed && 'The pause has ended meanwhile, so no holder will be revoked.'}
-    isLoading=${isLoading(sessions)}
+    isLoading=${isLoading(work)}
+    hasNoEffect=${work.data !== null && !isStoppable(work.data)}
   >
-    <p>The holders of ${scopePhrase(scope)} are told to stop, and can no longer renew their locks.</p>
-    ${otherLosses(sessions, ({ lock }) => isInScope(lock, scope))}
+    <p>The holders of ${scopePhrase(scope)} can no longer renew their locks.</p>
+    ${stopEffects(work, scope)}
   <//>`
+}
+
+/**
+ * @param {ReturnType<typeof useStoppedWork>} work
+ * @param {Scope} scope
+ */
+function stopEffects(work, scope) {
+  if (work.data !== null && !isStoppable(work.data)) return html`<p>There is no holder left to revoke.</p>`
+  return [
+    work.data && revocationTiming(work.data.holders),
+    work.data?.hasMore && html`<p>Holders that were not checked may keep their locks for longer.</p>`,
+    otherLosses(work, ({ lock }) => isInScope(lock, scope)),
+  ]
 }
 
 /** @param {{ pause: Pause, caller: Caller }} props */

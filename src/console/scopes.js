@@ -6,13 +6,23 @@ import { mayOperate } from './access-key.js'
 /** @typedef {{ name: string, isPrefix: boolean }} Scope one lock, or all locks whose names start with a prefix */
 
 /**
- * The pauses that cover all locks with this prefix.
- * @param {string} prefix
+ * The pauses that cover all locks of this scope.
+ * @param {Scope} scope
  * @param {readonly Pause[]} pauses
  */
-export function pausesOf(prefix, pauses) {
-  const covers = (/** @type {Scope} */ { name, isPrefix }) => isPrefix && prefix.startsWith(name)
+export function pausesOf(scope, pauses) {
+  const covers = (/** @type {Scope} */ wider) => isInScope(scope.name, wider) && (wider.isPrefix || !scope.isPrefix)
   return pauses.filter((pause) => covers(scopeOf(pause)))
+}
+
+/**
+ * The pauses that cover some, but not all locks of this scope.
+ * @param {Scope} scope
+ * @param {readonly Pause[]} pauses
+ */
+export function pausesWithin(scope, pauses) {
+  const covering = pausesOf(scope, pauses)
+  return pauses.filter((pause) => isInScope(scopeOf(pause).name, scope) && !covering.includes(pause))
 }
 
 /**

@@ -5,8 +5,8 @@ import { call, withQuery } from './api.js'
 import { Card, definitionList, empty, loaded, lockLink, Metadata, Name, Title } from './components.js'
 import { ActionButton, ConfirmDialog } from './confirm-dialog.js'
 import { copyable } from './copy-button.js'
-import { duration, number, pluralize } from './format.js'
-import { modeNames, revokedBadge, sequenceColumn } from './holders.js'
+import { duration, durationAtMost, number, pluralize } from './format.js'
+import { modeNames, revocationNotice, revokedBadge, sequenceColumn } from './holders.js'
 import { useLive } from './live.js'
 import { sessionLosses, sessionName } from './revoked-sessions.js'
 import { asLastKnown, unlessStale } from './staleness.js'
@@ -121,8 +121,11 @@ function Revoke(target) {
   const { current, change } = useCurrentState(target)
   const action = (/** @type {string} */ reason) =>
     call(withQuery(target.path, { reason, revoke: 'true' }), { method: 'DELETE' })
+  // A renewal with a shorter TTL leaves the deadline unchanged.
+  const heldMs = Math.max(current.ttlMs, current.expiresInMs)
   return html`<${ConfirmDialog} label="Revoke this session" tone="good" action=${action} change=${change}>
-    <p>${['The client is notified and can no longer renew the session ', sessionName(current), '.']}</p>
+    <p>${['The client can no longer renew the session ', sessionName(current), '.']}</p>
+    <p>${[`${revocationNotice} Its locks can stay held for up to `, html`<b>${durationAtMost(heldMs)}</b>`, '.']}</p>
     ${sessionLosses(current)}
     <p>
       It keeps each lock until the client releases it or the session expires, so two grants never overlap. Work that

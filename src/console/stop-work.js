@@ -1,34 +1,59 @@
-// Revokes all holders of a paused scope, and finds out beforehand which whole sessions that revokes.
+// Revokes all holders of a paused scope, and finds out beforehand which holders and whole sessions that affects.
 import { ApiError, call, withQuery } from './api.js'
 import { sentence } from './format.js'
 import { useLive } from './live.js'
 import { readRevokedSessions } from './revoked-sessions.js'
 
-/** @import { Lock, LockSummary, Locks, Revocation } from './responses.d.ts' */
+/** @import { Live, Read } from './live.js' */
+/** @import { Holder, Lock, LockSummary, Locks, Revocation } from './responses.d.ts' */
 /** @import { Scope } from './scopes.js' */
 
-/** The most locks whose holders a dialog checks. */
+/** The most locks whose holders are checked. */
 const locksCheckedMax = 1000
 
 /**
- * Loads the sessions that are revoked together with the holders of a scope.
- * @param {Scope | null} scope
- * @returns {import('./live.js').Live<import('./revoked-sessions.js').RevokedSessions>}
+ * The holders of a scope that can still be revoked. `hasMore`: not all holders were checked.
+ * @typedef {{ holders: readonly Holder[], hasMore: boolean }} Work
  */
-export function useRevokedSessions(scope) {
-  const load = async (/** @type {import('./live.js').Read} */ read) => {
+
+/**
+ * @param {Read} read
+ * @param {Scope} scope
+ * @returns {Promise<Work>}
+ */
+export async function readWork(read, scope) {
+  const limit = locksCheckedMax
+  /** @type {Pick<Locks, 'locks' | 'cursor'>} */
+  const { locks, cursor } = scope.isPrefix
+    ? await read('v1/locks', { prefix: scope.name, limit })
+    : { locks: [await read(`v1/locks/${encodeURIComponent(scope.name)}`, { limit })], cursor: null }
+  return {
+    holders: locks.flatMap(({ holders }) => holders.filter(isRevocable)),
+    hasMore: cursor !== null || locks.some(({ holders, holderCount = 0 }) => holderCount > holders.length),
+  }
+}
+
+/** @param {Work} work */
+export function isStoppable({ holders, hasMore }) {
+  return holders.length > 0 || hasMore
+}
+
+/** @param {Holder} holder */
+function isRevocable({ mode, revoked }) {
+  return mode !== 'resting' && !revoked
+}
+
+/**
+ * Loads the holders of a scope, and the sessions that are revoked together with them.
+ * @param {Scope | null} scope
+ * @returns {Live<Work & import('./revoked-sessions.js').RevokedSessions>}
+ */
+export function useStoppedWork(scope) {
+  const load = async (/** @type {Read} */ read) => {
     if (scope === null) return null
-    const limit = locksCheckedMax
-    /** @type {Pick<Locks, 'locks' | 'cursor'>} */
-    const { locks, cursor } = scope.isPrefix
-      ? await read('v1/locks', { prefix: scope.name, limit })
-      : { locks: [await read(`v1/locks/${encodeURIComponent(scope.name)}`, { limit })], cursor: null }
-    const hasMore = cursor !== null || locks.some(({ holders, holderCount = 0 }) => holderCount > holders.length)
-    const { sessions, isPartial } = await readRevokedSessions(
-      read,
-      locks.flatMap(({ holders }) => holders),
-    )
-    return { sessions, isPartial: isPartial || hasMore }
+    const work = await readWork(read, scope)
+    const { sessions, isPartial } = await readRevokedSessions(read, work.holders)
+    return { ...work, sessions, isPartial: isPartial || work.hasMore }
   }
   return useLive(load, [scope], { hasEvents: false })
 }
@@ -94,7 +119,7 @@ async function revokeHolders({ lock, pause, holders, holderCount = holders.lengt
   if (pause === undefined) throw new ApiError({ code: 'incomplete', detail: 'its pause has ended' })
   const tokens =
     holderCount === holders.length
-      ? holders.filter(({ mode, revoked }) => mode !== 'resting' && !revoked).map(({ token }) => token)
+      ? holders.filter(isRevocable).map(({ token }) => token)
       : Array.from({ length: Math.ceil(holderCount / revokedPerCall) }, () => undefined)
   /** @type {Revocation[]} */
   const revocations = []

@@ -37,7 +37,7 @@ export function addCloseSessions(program: Command): void {
   )
     .summary('revoke sessions, so that their locks pass on safely')
     .description(
-      'Revoke the sessions that match all given filters. Their clients are told to stop and can no longer renew them. Each lock stays held until it is released or its session expires. Locks without a session are not affected; use `holdfast revoke` or wait for their TTL.',
+      'Revoke the sessions that match all given filters. Their clients can no longer renew them. A connected Holdfast client is notified at once, and any other finds out when it next renews. Each lock stays held until it is released or its session expires. Locks without a session are not affected; use `holdfast revoke` or wait for their TTL.',
     )
     .argument('[sessions...]', 'session IDs')
     .option(

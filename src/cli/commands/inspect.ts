@@ -5,7 +5,7 @@ import { isHoldfastError, lacksHolders } from '../../client/internal.ts'
 import type { LockPage, WholeLock } from '../../client/internal.ts'
 import { readPages, withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
-import { hint, ifAvailable, readDeadlocks, readGroup, readHistory } from '../common/diagnostics.ts'
+import { hint, ifAvailable, otherPauseLines, readDeadlocks, readGroup, readHistory } from '../common/diagnostics.ts'
 import { Failure, failureOf, withLockName } from '../common/failures.ts'
 import { count, limitOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
@@ -98,6 +98,7 @@ async function show(cluster: Cluster, name: string, flags: StaleFlags): Promise<
   output.result(lock, () => lockLines(lock))
   // The hints need a quorum.
   if (output.isJson || flags.stale) return
+  for (const line of await otherPauseLines(cluster, name, lock.pause)) output.remark(line)
   if (waiterCount(lock) > 0) {
     const { deadlocks = [] } = (await ifAvailable(readDeadlocks(cluster, { lock: name, ...hint }))) ?? {}
     for (const deadlock of deadlocks) output.result(deadlock, () => ['', ...deadlockLines(deadlock, { cellMax })])

@@ -4,6 +4,7 @@ import { describePause } from '../../base/pause-text.ts'
 import type { JobPage, JobStatus, RequestedRun, RunFailure, RunInfo } from '../../client/internal.ts'
 import { readPages, withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
+import { hint, ifAvailable, otherPauseLines } from '../common/diagnostics.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure, withLockName } from '../common/failures.ts'
 import { limitOption, withExamples } from '../common/flags.ts'
@@ -142,6 +143,7 @@ async function listRuns(cluster: Cluster, job: string, flags: RunsFlags): Promis
     if (oldest !== undefined && oldest.attempt > 1)
       output.remark(`the attempts of run ${printable(name)} before attempt ${oldest.attempt} are no longer recorded`)
   remarkOnState(output, first ?? {})
+  for (const line of await otherPauseLines(cluster, job, first?.pause)) output.remark(line)
   if (isCut) output.remark(`showing only the latest ${flags.limit}; increase --limit to see more`)
 }
 
@@ -178,11 +180,16 @@ export function addRunNow(program: Command): void {
   const command = withExamples(program.command('run-now'), 'holdfast run-now backup')
     .summary('start an extra run of a scheduled job')
     .description(
-      'Ask the schedulers of a job for an extra run, which is named after the current time. One of them starts it within 10 seconds, or after the run in progress. The schedule does not change.',
+      'Ask the schedulers of a job for an extra run, which is named after the current time. One of them starts it within 10 seconds, or after the run in progress. The schedule does not change. While an extra run is requested and has not begun, a second request adds no run.',
     )
     .argument('<name>', 'job (lock) name')
   withCluster(command, async (cluster, job: string) => {
-    await printRequest(cluster, await cluster.operations.runNow(job))
+    // The response to a second request names the run of the first, and looks like any other.
+    const before = await ifAvailable(cluster.operations.job(job, { limit: 1, ...hint }))
+    const requested = await cluster.operations.runNow(job)
+    await printRequest(cluster, requested)
+    if (before?.schedule?.requested.includes(requested.run) === true)
+      cluster.output.remark('this run was already requested and had not begun, so no run was added')
   })
 }
 

@@ -122,6 +122,7 @@ function groupLines(group: GroupStatus, limit: number): readonly string[] {
   return [
     `${printable(group.group)}: ${running}${paused > 0 ? `, ${paused} paused` : ''}`,
     ...pauseLines(group),
+    ...revocationLines(group),
     ...(group.listsDiffer ? ['The workers have different lists of partitions.'] : []),
     '',
     ...tableLines(['WORKER', 'SESSION', 'STATE', 'AGE', 'PARTITIONS', 'MAX', 'PROBLEMS'], workerRows, { cellMax }),
@@ -140,9 +141,23 @@ function stateText(partition: Omit<GroupStatus['partitions'][number], 'partition
 
 function pauseLines({ pauses = [], partitions }: GroupStatus): readonly string[] {
   const lines = pauses.map((pause) => printable(`${pause.scope} is ${describePause(pause)}`))
-  if (partitions.some(({ state, holder }) => state === 'paused' && holder !== null))
+  if (
+    partitions.some(
+      ({ state, holder }) => state === 'paused' && holder !== null && holder.revokedEndsInMs === undefined,
+    )
+  )
     lines.push('A paused partition that has a worker still runs. To stop it, repeat `holdfast pause` with --revoke.')
   return lines
+}
+
+function revocationLines({ partitions }: GroupStatus): readonly string[] {
+  const times = partitions.flatMap(({ holder }) => holder?.revokedEndsInMs ?? [])
+  if (times.length === 0) return []
+  const locks =
+    times.length === 1
+      ? 'The lock of 1 partition is revoked, and expires'
+      : `The locks of ${times.length} partitions are revoked, and expire`
+  return [`${locks} in ${durationText(Math.max(...times))} at the latest.`]
 }
 
 /** A table of its own, because an error message needs more room than a cell has. */

@@ -22,7 +22,7 @@ export function addRevoke(program: Command): void {
   const command = withExamples(program.command('revoke'), "holdfast revoke deploy --token 41 --reason 'build-7 hangs'")
     .summary('take a lock from its holders, without overlapping grants')
     .description(
-      'Tell the holders of a lock to stop, and reject their renewals. The next waiter gets the lock when they release it or their leases expire, at most one TTL from now. Work that ignores the revocation can still overlap with the next holder, so the protected resource must check fencing tokens. This command returns without waiting. A session that was opened without `supportsRevoke` cannot give up a single lock, so it is revoked with all its locks.',
+      'Reject the renewals of the holders of a lock. A connected Holdfast client is notified at once, and any other holder finds out when it next renews. The next waiter gets the lock when they release it or their leases expire, at most one TTL from now. Work that ignores the revocation can still overlap with the next holder, so the protected resource must check fencing tokens. This command returns without waiting. A session that was opened without `supportsRevoke` cannot give up a single lock, so it is revoked with all its locks.',
     )
   withCluster(withHolderFlags(command), async (cluster, lock: string, flags: BreakFlags) => {
     const { reason, token } = flags

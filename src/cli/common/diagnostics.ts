@@ -1,6 +1,8 @@
-// The reads that only operators need: partition groups, suspected deadlocks, and the recent events of a lock.
+// The reads that only operators need: partition groups, suspected deadlocks, and the recent events and the pauses of a lock.
 import type { Static } from 'typebox'
 import type * as api from '../../api/index.ts'
+import { isInScope, scopeOfPause } from '../../base/name-scope.ts'
+import { describePause } from '../../base/pause-text.ts'
 import {
   acceptingApiType,
   checkLockName,
@@ -14,9 +16,10 @@ import {
   orNull,
   shapeOf,
 } from '../../client/internal.ts'
-import type { Checked, ReadOptions } from '../../client/internal.ts'
+import type { Checked, Pause, ReadOptions } from '../../client/internal.ts'
 import type { Cluster, PageRequest } from './connection.ts'
 import { Failure } from './failures.ts'
+import { printable } from '../output/table.ts'
 
 /** The options of a read that only adds a hint, and so must not delay the command for long. */
 export const hint = { timeoutMs: 2000 }
@@ -55,7 +58,7 @@ const isPartition = shapeOf({
   actualState: orAbsent(isString),
   withheldBy: orAbsent(isString),
   cause: orAbsent(isString),
-  holder: orNull(shapeOf({ ...party, token: isCount, heldMs: isCount })),
+  holder: orNull(shapeOf({ ...party, token: isCount, heldMs: isCount, revokedEndsInMs: orAbsent(isCount) })),
 })
 const isGroupView = acceptingApiType<Static<typeof api.GroupView>>()(
   shapeOf({
@@ -122,4 +125,17 @@ export function ifAvailable<Result>(reading: Promise<Result>): Promise<Result | 
     if (!isHoldfastError(error) && !(error instanceof Failure)) throw error
     return null
   })
+}
+
+/** Describes the pauses of a lock apart from `shown`. The response for a lock or a job names only the one that ends last. */
+export async function otherPauseLines(
+  cluster: Cluster,
+  lock: string,
+  shown: Pause | undefined,
+): Promise<readonly string[]> {
+  if (shown === undefined) return []
+  const pauses = (await ifAvailable(cluster.operations.pauses(hint))) ?? []
+  return pauses
+    .filter((pause) => pause.scope !== shown.scope && isInScope(scopeOfPause(pause), lock))
+    .map((pause) => printable(`${pause.scope} is also ${describePause(pause)}`))
 }

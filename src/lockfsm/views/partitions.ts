@@ -66,9 +66,16 @@ export interface PartitionView {
   readonly actualState?: PartitionState
   readonly withheldBy?: WithheldBy
   readonly cause?: string
-  readonly holder:
-    | ({ session: SessionId | null; owner: string | null; token: Token; heldMs: number } & IdentityField)
-    | null
+  readonly holder: PartitionHolder | null
+}
+
+interface PartitionHolder extends IdentityField {
+  readonly session: SessionId | null
+  readonly owner: string | null
+  readonly token: Token
+  readonly heldMs: number
+  /** Only for a revoked grant: the time until its lease expires. */
+  readonly revokedEndsInMs?: number
 }
 
 export interface GroupView extends GroupSummary {
@@ -256,11 +263,13 @@ function partitionView(state: LockState, { partition, lock, members, hung }: Par
     return { partition, state: hung.has(partition) ? 'hung' : 'unassigned', holder: null }
   const { owner, since, options } = grant
   const session = grant.session?.id ?? null
+  const { revoked = false, expiresInMs } = grantDetails(state, grant)
   const holder = {
     session,
     owner,
     token: tokenOf(grant),
     heldMs: state.time - since,
+    ...(revoked && { revokedEndsInMs: expiresInMs }),
     ...identityField(options.identity),
   }
   const member = members.get(session)
@@ -272,6 +281,6 @@ function partitionView(state: LockState, { partition, lock, members, hung }: Par
   const next = grant.lock.queue.at(0)
   const isWanted =
     next !== undefined && members.has(next.session?.id ?? null) && pauseOf(state, grant.lock.name) === null
-  const isStopping = member === undefined || isWanted || grantDetails(state, grant).revoked === true
+  const isStopping = member === undefined || isWanted || revoked
   return { partition, state: isStopping ? 'stopping' : 'running', holder }
 }

@@ -121,7 +121,8 @@ export const retryRun = operation({
 export const runNow = operation({
   name: 'runNow',
   metric: 'run_now',
-  summary: 'Ask the schedulers of a job for an extra run, which is named after the current time',
+  summary:
+    'Ask the schedulers of a job for an extra run, which is named after the current time, unless one is requested and has not begun',
   requires: { permission: 'operate', on: addressedLock },
   params: api.LockParams,
   responses: { ok: api.RunRequestResponse },

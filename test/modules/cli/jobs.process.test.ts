@@ -115,6 +115,7 @@ t.test('an operator finds failed and overdue jobs, retries a run and starts an e
   t.match(await client.once('ops/failed', 'today', ({ run }) => run.attempt), { ran: true, result: 2 })
   t.match(await cli('retry-run', 'ops/failed'), { code: 117, err: /is done, and only a failed run can be retried/ })
   t.match(await cli('run-now', 'ops/gone'), { code: 0, out: /^requested run 2.*\+00:00 /, err: /has been overdue/ })
+  t.match(await cli('run-now', 'ops/gone'), { code: 0, err: /already requested .* no run was added/ })
   t.match(await cli('forget-run', '--all', 'ops/gone'), { code: 0 })
   t.match(await cli('runs', 'ops/gone'), { code: 0, err: /there is no job named ops.gone/ })
   t.match(await cli('runs', 'ops/gone', '--json'), { code: 0, out: /"runs":\[\]/ })

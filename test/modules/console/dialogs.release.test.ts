@@ -36,6 +36,7 @@ t.test('a folder shows its pause in the list and on its page, and offers no seco
   await page.reload()
   await page.getByText('Paused by an operator', { exact: true }).waitFor()
   await page.getByText('release freeze').waitFor()
+  await page.getByRole('button', { name: 'Stop running work' }).waitFor()
   t.same(await page.locator('.title button, .actions button').allInnerTexts(), ['Stop running work', 'Resume'])
 })
 
@@ -58,7 +59,7 @@ t.test('a folder says that its pauses are unknown', async (t) => {
   const page = await open(t, browser, `${url}/#/sessions`)
   await page.route('**/v1/pauses', (route) => route.abort())
   await visit(page, { place: 'locks?prefix=idle/', heading: 'Locks' })
-  await page.getByText('No matching locks').waitFor()
+  await page.getByText('No locks in this folder').waitFor()
   t.match(await page.locator('main').innerText(), /Pauses\s+Could not load this data/)
 })
 
@@ -208,6 +209,59 @@ t.test('the dialog for an overdue job promises no start', async (t) => {
   const dialog = await openDialog(await open(t, browser, `${url}/#/job?name=overdue`), 'Run now')
   t.match(await dialog.innerText(), 'its schedulers may be down')
   t.notMatch(await dialog.innerText(), '10 seconds')
+})
+
+t.test('a second "Run now" says that it adds no run, until the first has begun', async (t) => {
+  await call(`${url}/v1/jobs/twice/schedule`, { body: { dueAt: '2999-01-01T00:00:00Z' } })
+  const page = await open(t, browser, `${url}/#/job?name=twice`)
+  const dialog = await openDialog(page, 'Run now')
+  const button = dialog.getByRole('button', { name: 'Run this job now' })
+  await button.click()
+  await dialog.waitFor({ state: 'detached' })
+  await openDialog(page, 'Run now')
+  await dialog.getByText('is already requested, and has not begun. A second request adds no run.').waitFor()
+  t.notMatch(await dialog.innerText(), 'gets an extra run')
+  t.ok(await button.isDisabled())
+  await take(url, 'twice', { once: await dialog.locator('.run').innerText() })
+  await dialog.getByText('gets an extra run').waitFor()
+  t.ok(await button.isEnabled())
+})
+
+t.test('"Run now" reports that another operator was faster', async (t) => {
+  await call(`${url}/v1/jobs/raced/schedule`, { body: { dueAt: '2999-01-01T00:00:00Z' } })
+  const page = await open(t, browser, `${url}/#/job?name=raced`)
+  const { body: json } = await call(`${url}/v1/jobs/raced`, { method: 'GET' })
+  // The dialog must not learn of the other request before it is confirmed.
+  await page.route('**/v1/jobs/raced', (route) => route.fulfill({ json }))
+  const dialog = await openDialog(page, 'Run now')
+  await call(`${url}/v1/jobs/raced/run-now`, { body: {} })
+  await dialog.getByRole('button', { name: 'Run this job now' }).click()
+  await t.resolves(dialog.getByText('No run was added.').waitFor())
+})
+
+t.test('each dialog that revokes says when the holder finds out, and how long the lock can stay held', async (t) => {
+  await take(url, 'scripts/daily', { owner: 'curl', ttlMs: 86_400_000 })
+  await take(url, 'scripts/limited', { ttlMs: 86_400_000, maxHoldMs: 7_200_000 })
+  const session = await openSession(url, 'script')
+  const page = await open(t, browser, url)
+  const check = async (button: string, time: RegExp): Promise<void> => {
+    const dialog = await openDialog(page, button)
+    if (button === 'Pause') await dialog.getByLabel('Stop running work').check()
+    await dialog.getByRole('button', { name: button, disabled: false }).waitFor()
+    t.match(await dialog.innerText(), /finds out only when it next renews\. .* can stay held for up to /, button)
+    t.match(await dialog.innerText(), time)
+    await page.keyboard.press('Escape')
+  }
+  await visit(page, { place: 'lock?name=scripts/daily', heading: 'scripts/daily' })
+  await check('Revoke this lock', /up to 1\sd\./)
+  await visit(page, { place: 'lock?name=scripts/limited', heading: 'scripts/limited' })
+  await check('Revoke this lock', /up to (2\sh|1\sh\s5\d\smin)\./)
+  await visit(page, { place: `session?id=${session}`, heading: 'script' })
+  await check('Revoke this session', /up to 30\smin\./)
+  await visit(page, { place: 'locks?prefix=scripts/', heading: 'Locks' })
+  await check('Pause', /up to 1\sd\./)
+  await pause('scripts/')
+  await check('Stop running work', /up to 1\sd\./)
 })
 
 t.test('a cooldown can be broken, and the holder of a paused lock can be stopped', async (t) => {

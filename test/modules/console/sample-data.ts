@@ -157,3 +157,17 @@ export async function addDeadlock(url: string): Promise<void> {
   await take(url, 'accounts/42', { ...first, session: await openSession(url, first.owner) })
   await take(url, 'accounts/17', { ...second, session: await openSession(url, second.owner) })
 }
+
+/** Adds a worker to a group of four partitions, and returns its session. */
+export async function addWorker(
+  url: string,
+  group: string,
+  { owner, held }: { owner: string; held: readonly number[] },
+): Promise<string> {
+  const { body } = await call(`${url}/v1/sessions`, { body: { name: owner, ttlMs, supportsRevoke: true } })
+  const session = String(body['session'])
+  const metadata = { partitions: 4, digest: 'a', isNumbered: true, status: 'active' }
+  await take(url, `${group}/workers/${session}`, { session, owner, metadata })
+  for (const partition of held) await take(url, `${group}/partitions/${partition}`, { session, owner })
+  return session
+}
