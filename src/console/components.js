@@ -95,10 +95,19 @@ export function bar(share) {
 
 /**
  * Renders user-supplied text with its spaces and text direction isolated. A long name wraps after a slash if possible.
+ * White space at either end is drawn, because it makes another name.
  * @param {{ text: string }} props
  */
 export function Name({ text }) {
-  return html`<bdi>${text.split(/(?<=\/)/).map((part, index) => [index === 0 ? null : html`<wbr />`, part])}</bdi>`
+  const start = text.length - text.trimStart().length
+  const visible = text.trim()
+  const parts = visible.split(/(?<=\/)/).map((part, index) => [index === 0 ? null : html`<wbr />`, part])
+  return html`<bdi>${[spaces(text.slice(0, start)), parts, spaces(text.slice(start + visible.length))]}</bdi>`
+}
+
+/** @param {string} whiteSpace */
+function spaces(whiteSpace) {
+  return Array.from(whiteSpace, (space) => html`<span class="space" role="img" aria-label="space">${space}</span>`)
 }
 
 /** @param {string} text */

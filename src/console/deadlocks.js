@@ -1,8 +1,8 @@
 // The cards that point out suspected deadlocks, on the overview and on the page of each lock in a cycle.
 import { html } from './preact.js'
-import { badge, Card, lockLink, sessionLink, uncheckedCard } from './components.js'
-import { duration } from './format.js'
-import { ownerName } from './holders.js'
+import { badge, Card, lockLink, uncheckedCard } from './components.js'
+import { duration, minimumHint } from './format.js'
+import { nameWithSession } from './holders.js'
 import { useLive } from './live.js'
 import { pagedTable } from './table.js'
 
@@ -31,22 +31,14 @@ function cycleCard(waits, param) {
   const label = 'Suspected deadlock'
   return html`<${Card} title=${label} note=${badge('bad', `${waits.length} owners wait for each other`)}>
     ${pagedTable({ label, param, rows: waits, keyOf: ({ waiter }) => JSON.stringify(waiter) }, [
-      { title: 'Waiter', cell: ({ waiter }) => partyName(waiter) },
+      { title: 'Waiter', cell: ({ waiter }) => nameWithSession(waiter) },
       {
         title: 'Waits for',
-        cell: ({ lock, behind }) => [lockLink(lock), behind && [' behind ', partyName(behind)]],
+        cell: ({ lock, behind }) => [lockLink(lock), behind && [' behind ', nameWithSession(behind)]],
       },
-      { title: 'Held by', cell: ({ holder }) => partyName(holder) },
-      { title: 'Wait time', kind: 'number', cell: ({ waitedMs }) => duration(waitedMs) },
+      { title: 'Held by', cell: ({ holder }) => nameWithSession(holder) },
+      { title: 'Wait time', hint: minimumHint, kind: 'number', cell: ({ waitedMs }) => duration(waitedMs) },
     ])}
     <p class="more">${advice}</p>
   <//>`
-}
-
-/** Replicas have the same name, so only their sessions tell them apart. @param {Waits[number]['waiter']} party */
-function partyName(party) {
-  if (party.session === null) return ownerName(party)
-  return (party.owner ?? party.identity)
-    ? [ownerName(party), ' ', sessionLink(party.session)]
-    : sessionLink(party.session)
 }

@@ -2,8 +2,8 @@
 import { html } from './preact.js'
 import { Card, loaded, lockLink, Name, Title } from './components.js'
 import { CopyButton } from './copy-button.js'
-import { number } from './format.js'
-import { heldFor, holderNames } from './holders.js'
+import { minimumHint, number } from './format.js'
+import { heldFor, holderCell } from './holders.js'
 import { emptyList, NamePager, pageParams, Search, useLocks } from './lists.js'
 import { withheldBadge } from './pauses.js'
 import { table } from './table.js'
@@ -19,7 +19,7 @@ export function ElectionsPage({ query }) {
   return html`
     <${Title} text="Elections"><${Search} prefix=${prefix} /><//>
     <${Card}>${loaded(live, ({ locks }) => (locks.length === 0 ? none : electionTable(locks)))}<//>
-    <${NamePager} next=${live.data?.cursor} />
+    <${NamePager} live=${live} />
   `
 }
 
@@ -30,9 +30,9 @@ function electionTable(locks) {
       title: 'Election',
       cell: ({ lock, withheldBy }) => [lockLink(lock), withheldBy && [' ', withheldBadge(withheldBy)]],
     },
-    { title: 'Leader', cell: holderNames },
+    { title: 'Leader', cell: holderCell(locks) },
     { title: 'Value', cell: valueOf },
-    { title: 'Leader for', kind: 'number', cell: heldFor },
+    { title: 'Leader for', hint: minimumHint, kind: 'number', cell: heldFor },
     { title: 'Candidates', kind: 'number', cell: ({ queueLength }) => number(queueLength) },
   ])
 }

@@ -88,3 +88,6 @@ export function timestamp(time) {
 export function sentence(opening, detail) {
   return `${opening}: ${detail.replace(/^nothing was \w+: /, '').replace(/\.$/, '')}.`
 }
+
+/** The hover text of a time that is measured by the cluster's clock. */
+export const minimumHint = 'At least this long: time without a leader is not counted'

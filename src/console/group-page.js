@@ -1,8 +1,8 @@
 // The page of one partition group: the partitions that are not running and why, the workers, and the assignment.
 import { html } from './preact.js'
-import { Card, empty, healthBadge, loaded, Name, sessionLink, Title } from './components.js'
-import { duration, durationAtMost, number, pluralize } from './format.js'
-import { ownerName, withheldUntil } from './holders.js'
+import { Card, empty, healthBadge, loaded, Name, Title } from './components.js'
+import { duration, durationAtMost, minimumHint, number, pluralize } from './format.js'
+import { namerFor, ownerName, sessionColumn, withheldUntil } from './holders.js'
 import { useLive } from './live.js'
 import { runningBadge } from './partitions-page.js'
 import { PauseButtons, pausedBadge, PauseNotices } from './pauses.js'
@@ -82,10 +82,11 @@ function NotRunning({ group, partitions, partitionCount, notRunning, paused = 0,
   const rows = byName(partitions.filter(({ state }) => state !== 'running'))
   const title = paused === 0 ? 'Not running' : notRunning === 0 ? 'Paused' : 'Paused or not running'
   const unnamed = partitionCount - partitions.length
+  const nameOf = workerNamer({ workers, partitions })
   // A worker whose work hangs no longer holds the partition's lock.
   const workerName = (/** @type {Partition} */ { partition, holder }) => {
     const worker = holder ?? workers.find(({ hung }) => hung.includes(partition))
-    return worker === undefined ? null : ownerName(worker)
+    return worker === undefined ? null : nameOf(worker)
   }
   return html`<${Card} title=${title} note=${`${number(notRunning + paused)} of ${number(partitionCount)}`}>
     ${
@@ -150,8 +151,8 @@ function Workers({ workers }) {
             : names(failing),
       },
       ...(workers.some(({ cause }) => cause !== undefined) ? [lastError] : []),
-      { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
-      { title: 'Member for', kind: 'number minor', cell: ({ joinedMs }) => duration(joinedMs) },
+      sessionColumn,
+      { title: 'Member for', hint: minimumHint, kind: 'number minor', cell: ({ joinedMs }) => duration(joinedMs) },
       {
         title: 'Partitions',
         kind: 'number',
@@ -170,9 +171,10 @@ const lastError = {
 }
 
 /** @param {Group} group */
-function Running({ group, partitions, partitionCount, paused }) {
+function Running({ group, partitions, partitionCount, paused, workers }) {
   const running = partitions.filter(({ state }) => state === 'running')
   if (running.length === 0) return null
+  const nameOf = workerNamer({ workers, partitions })
   const content = { label: 'Running', param: 'running', rows: byName(running) }
   return html`<${Card}
     title=${paused ? 'Running and not paused' : 'Running'}
@@ -180,10 +182,15 @@ function Running({ group, partitions, partitionCount, paused }) {
   >
     ${pagedTable({ ...content, keyOf: ({ partition }) => partition }, [
       { title: 'Partition', cell: (row) => partitionLink(group, row) },
-      { title: 'Worker', cell: ({ holder }) => holder && ownerName(holder) },
-      { title: 'Held for', kind: 'number', cell: ({ holder }) => holder && duration(holder.heldMs) },
+      { title: 'Worker', cell: ({ holder }) => holder && nameOf(holder) },
+      { title: 'Held for', hint: minimumHint, kind: 'number', cell: ({ holder }) => holder && duration(holder.heldMs) },
     ])}
   <//>`
+}
+
+/** A holder may have left the group, and is then not among its workers. @param {Pick<Group, 'workers' | 'partitions'>} group */
+function workerNamer({ workers, partitions }) {
+  return namerFor([...workers, ...partitions.map(({ holder }) => holder)])
 }
 
 /** @param {readonly Partition[]} partitions */

@@ -1,8 +1,8 @@
 // The list of a lock's recent events.
 import { html } from './preact.js'
 import { badge, Card, empty, loaded, quoted } from './components.js'
-import { duration } from './format.js'
-import { endReasons, ownerName } from './holders.js'
+import { duration, durationAtMost } from './format.js'
+import { endReasons, namerFor } from './holders.js'
 import { useLive } from './live.js'
 import { currentCursor, Pager } from './pager.js'
 
@@ -19,9 +19,10 @@ export function History({ path }) {
   const cursor = currentCursor('events')
   /** @type {import('./live.js').Live<import('./responses.d.ts').History>} */
   const live = useLive((read) => read(`${path}/events`, { limit: 20, cursor }), [path, cursor])
+  const nameOf = namerFor(live.data?.events.map(({ holder, waiter }) => waiter ?? holder) ?? [])
   const line = (/** @type {PastEvent} */ event) =>
     html`<li key=${event.id}>
-      ${eventBadge(event)}<span>${describeEvent(event)}</span><span class="quiet">${duration(event.agoMs)} ago</span>
+      ${eventBadge(event)}<span>${describeEvent(event, nameOf)}</span><span class="quiet">${age(event)}</span>
     </li>`
   return html`<${Card} title="Recent events">
     ${loaded(live, ({ events }) =>
@@ -31,7 +32,7 @@ export function History({ path }) {
             ${events.map(line)}
           </ol>`,
     )}
-    <${Pager} param="events" next=${live.data?.cursor} />
+    <${Pager} param="events" live=${live} />
   <//>`
 }
 
@@ -42,23 +43,31 @@ function eventBadge({ type, endedBy, forced }) {
   return badge(tones[type] ?? 'plain', labels[type] ?? type)
 }
 
-/** @param {PastEvent} event */
-function describeEvent({ type, holder, waiter, endedBy = 'unknown', forced, reason }) {
+/** A node that was restarted or cut off has learned of the event late, so it knows only a minimum. @param {PastEvent} event */
+function age({ agoMs }) {
+  return `at least ${agoMs < 1000 ? '0\u00a0s' : duration(agoMs)} ago`
+}
+
+/**
+ * @param {PastEvent} event
+ * @param {import('./holders.js').Namer} nameOf
+ */
+function describeEvent({ type, holder, waiter, endedBy = 'unknown', forced, reason }, nameOf) {
   if (waiter !== undefined)
     return [
-      ownerName(waiter),
+      nameOf(waiter),
       type === 'left' ? ` stopped waiting after ${duration(waiter.waitedMs)}` : ' joined the queue',
     ]
   if (holder === undefined) return null
   if (type === 'resting') return `Cooldown started, and lasts ${duration(holder.expiresInMs)}`
   if (type === 'rested') return 'Cooldown ended'
-  if (type === 'granted') return [ownerName(holder), ` acquired the lock with token ${holder.token}`]
+  if (type === 'granted') return [nameOf(holder), ` acquired the lock with token ${holder.token}`]
   if (type === 'changed' && holder.redisKey)
-    return [ownerName(holder), holder.neverExpires ? ' removed the TTL of its key' : ' gave its key a TTL']
-  if (type === 'changed') return [ownerName(holder), ' changed its metadata or mode']
+    return [nameOf(holder), holder.neverExpires ? ' removed the TTL of its key' : ' gave its key a TTL']
+  if (type === 'changed') return [nameOf(holder), ' changed its metadata or mode']
   const why = reason && [': ', quoted(reason)]
   if (type === 'revoked')
-    return [ownerName(holder), ` must release the lock within ${duration(holder.expiresInMs)}`, why]
+    return [nameOf(holder), ` must release the lock within ${durationAtMost(holder.expiresInMs)}`, why]
   const end = forced ? 'lost the lock when an operator ended its session' : endReasons[endedBy]
-  return [ownerName(holder), ` ${end} (held for ${duration(holder.heldMs)})`, why]
+  return [nameOf(holder), ` ${end} (held for ${duration(holder.heldMs)})`, why]
 }

@@ -3,7 +3,7 @@ import { html } from './preact.js'
 import { call } from './api.js'
 import { definitionList, metadataText, Name } from './components.js'
 import { ActionButton, ConfirmDialog, reportOf } from './confirm-dialog.js'
-import { ownerName, revocationTiming } from './holders.js'
+import { namerFor, ownerName, revocationTiming } from './holders.js'
 import { isLoading, useLive } from './live.js'
 import { otherLosses, readRevokedSessions, unannouncedSessions } from './revoked-sessions.js'
 
@@ -109,15 +109,22 @@ function grantDetails({ token, session, metadata }) {
 
 /** Follows the lock while a dialog is open. @param {Target} target */
 function useCurrentState({ lock, holder, readLock }) {
+  const load = async (/** @type {Read} */ read) => {
+    const page = await readLock(read)
+    if (page.queueLength === 0 || page.queue[0]?.position === 1) return page
+    /** @type {Lock} */
+    const { queue } = await read(`v1/locks/${encodeURIComponent(lock.lock)}`, { limit: 1 })
+    return { ...page, queue }
+  }
   /** @type {Live<Lock>} */
-  const { data } = useLive(readLock, [])
+  const { data } = useLive(load, [])
   const { holders, queue } = data ?? lock
   const next = queue.find(({ position }) => position === 1)
   const current = holders.find(({ token }) => token === holder.token)
   return {
     current,
     change: changeOf(holder, current),
-    nextWaiter: next && html`<p><b>${ownerName(next)}</b> is next in the queue.</p>`,
+    nextWaiter: next && html`<p><b>${namerFor([holder, next])(next)}</b> is next in the queue.</p>`,
   }
 }
 

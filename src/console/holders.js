@@ -1,10 +1,13 @@
 // Short descriptions of lock holders and waiters.
 import { html } from './preact.js'
-import { badge, healthBadge, Name } from './components.js'
+import { badge, healthBadge, Name, sessionLink } from './components.js'
 import { duration, durationAtMost, pluralize } from './format.js'
 import { unlessStale } from './staleness.js'
 
+/** @import { View } from './preact.js' */
 /** @import { Holder, LockSummary } from './responses.d.ts' */
+/** @typedef {{ owner: string | null, identity?: string, session?: string | null }} Party a holder, waiter or worker */
+/** @typedef {(party: Party) => View} Namer */
 
 const notRenewingHint = 'More than half of the TTL has passed since the last renewal'
 
@@ -13,7 +16,7 @@ export const modeNames = { exclusive: 'exclusive', shared: 'shared', permits: 's
 
 /**
  * The authenticated identity comes first, because a client can choose any owner name.
- * @param {{ owner: string | null, identity?: string, session?: string | null }} request
+ * @param {Party} party
  */
 export function ownerName({ owner, identity, session }) {
   if (identity && owner)
@@ -22,13 +25,43 @@ export function ownerName({ owner, identity, session }) {
   return text ? html`<${Name} text=${text} />` : html`<span class="quiet">anonymous</span>`
 }
 
-/** @param {LockSummary} lock */
-export function holderNames({ holders, holderCount = holders.length }) {
+/** Replicas have the same name, so only their sessions tell them apart. @type {Namer} */
+export function nameWithSession(party) {
+  const { owner, identity, session = null } = party
+  if (session === null) return ownerName(party)
+  return owner || identity ? [ownerName(party), ' ', sessionLink(session)] : sessionLink(session)
+}
+
+/**
+ * Returns a function that names these parties, and adds the session wherever several sessions share a name.
+ * @param {readonly (Party | null | undefined)[]} parties
+ * @returns {Namer}
+ */
+export function namerFor(parties) {
+  const keyOf = (/** @type {Party} */ { owner, identity }) => JSON.stringify([owner, identity])
+  const known = parties.flatMap((party) => party ?? [])
+  const isShared = (/** @type {Party[]} */ namesakes) =>
+    namesakes.some(({ session }) => session !== namesakes[0]?.session)
+  const sharedNames = new Set([...Map.groupBy(known, keyOf)].filter(([, all]) => isShared(all)).map(([key]) => key))
+  return (party) => (sharedNames.has(keyOf(party)) ? nameWithSession(party) : ownerName(party))
+}
+
+/** Returns the cell that names the holders of each of these locks. @param {readonly LockSummary[]} locks */
+export function holderCell(locks) {
+  const nameOf = namerFor(locks.map(({ holders: [first] }) => (first?.mode === 'resting' ? null : first)))
+  return (/** @type {LockSummary} */ lock) => holderNames(lock, nameOf)
+}
+
+/**
+ * @param {LockSummary} lock
+ * @param {Namer} nameOf
+ */
+function holderNames({ holders, holderCount = holders.length }, nameOf) {
   const [first] = holders
   if (first === undefined || first.mode === 'resting') return html`<span class="quiet">none</span>`
   const others = holderCount > 1 ? html`<span class="quiet"> and ${pluralize(holderCount - 1, 'other')}</span>` : null
   const trouble = troubleBadge(holders)
-  return [ownerName(first), others, trouble && [' ', trouble]]
+  return [nameOf(first), others, trouble && [' ', trouble]]
 }
 
 /** @param {readonly Holder[]} holders */
@@ -106,7 +139,10 @@ export const revocationNotice =
   'A connected Holdfast client is notified at once. Any other holder, such as a script, finds out only when it next renews.'
 const redisNotice = 'A Redis client is not notified, and finds out only when it next extends its key.'
 
-/** @type {import('./table.js').Column<{ sequence: number }>} */
+/** It stays in narrow windows, because it tells apart parties with the same name. @type {import('./table.js').Column<{ session: string | null }>} */
+export const sessionColumn = { title: 'Session', cell: ({ session }) => sessionLink(session) }
+
+/** @satisfies {import('./table.js').Column<{ sequence: number }>} */
 export const sequenceColumn = {
   title: 'Sequence',
   kind: 'number',

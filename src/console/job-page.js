@@ -41,7 +41,7 @@ export function JobPage({ query, caller }) {
     ${live.data && scheduleCard(live.data, mayStart)}
     <${Card} title="Runs" note=${html`<a href=${linkTo('lock', { name })}>View lock</a>`}>
       ${loaded(live, (job) => (job.runs.length === 0 ? empty(asLastKnown(none)) : runTable(job, mayStart)))}
-      <${Pager} next=${next} note="The newest runs come first." />
+      <${Pager} live=${live} note="The newest runs come first." />
     <//>
     ${failureCard(live.data?.runs ?? [])}
   `

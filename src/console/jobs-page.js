@@ -35,7 +35,7 @@ export function JobsPage({ query, caller }) {
     <//>
     ${onlyFailed && html`<${Pauses} caller=${caller} />`}
     <${Card}>${loaded(live, ({ jobs }) => (jobs.length === 0 ? none : jobTable(jobs, { sort, isPage })))}<//>
-    <${NamePager} next=${next} sort=${sort} />
+    <${NamePager} live=${live} sort=${sort} />
   `
 }
 

@@ -110,8 +110,8 @@ export function Switch({ options, current }) {
   </nav>`
 }
 
-/** The pager of a list in the order of its names. @param {{ next?: string | null, sort?: string }} props */
-export function NamePager({ next, sort = '' }) {
+/** The pager of a list in the order of its names. @param {{ live: import('./live.js').Live<{ cursor: string | null }>, sort?: string }} props */
+export function NamePager({ live, sort = '' }) {
   const order = 'Pages are in byte order, so a10 comes before a2.'
-  return html`<${Pager} next=${next} note=${sort === '' ? order : `${order} Sorting applies only to this page.`} />`
+  return html`<${Pager} live=${live} note=${sort === '' ? order : `${order} Sorting applies only to this page.`} />`
 }

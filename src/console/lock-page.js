@@ -16,10 +16,10 @@ import {
 } from './components.js'
 import { copyable } from './copy-button.js'
 import { Deadlocks } from './deadlocks.js'
-import { duration, number, pluralize } from './format.js'
+import { duration, minimumHint, number, pluralize } from './format.js'
 import { History } from './history.js'
 import { holderButtons } from './holder-actions.js'
-import { endText, livenessBadge, modeText, ownerName, sequenceColumn, withheldUntil } from './holders.js'
+import { endText, livenessBadge, modeText, ownerName, sequenceColumn, sessionColumn, withheldUntil } from './holders.js'
 import { useLive } from './live.js'
 import { waiterCount } from './locks-page.js'
 import { currentCursor, Pager } from './pager.js'
@@ -59,10 +59,10 @@ export function LockPage({ query, caller }) {
         ${waiterCount(lock) === 0 ? null : html`<${Deadlocks} lock=${name} />`}
         <${Queue} ...${lock} />
         <${MultiLockWaiters} ...${lock} />
-        <${Pager} next=${lock.cursor} note="A page has up to 100 holders and 100 waiters." />
-        <${History} path=${path} />
       `,
     )}
+    <${Pager} live=${live} note="A page has up to 100 holders and 100 waiters." />
+    ${live.data && html`<${History} path=${path} />`}
   `
 }
 
@@ -108,7 +108,7 @@ function HolderCard({ lock, buttons }) {
     <//>`
   return html`<${Card}>
     <div class="lead">
-      <p>Held by <b>${ownerName(holder)}</b> for ${duration(holder.heldMs)}</p>
+      <p>Held by <b>${ownerName(holder)}</b> for <span title=${minimumHint}>${duration(holder.heldMs)}</span></p>
       ${livenessBadge(holder)}${buttons?.(holder, ' this lock')}
     </div>
     ${definitionList({
@@ -134,10 +134,10 @@ function SharedHolders({ lock: { holders, holderCount: count = holders.length },
     ${table({ label: 'Holders', rows: holders, keyOf: ({ token }) => token }, [
       { title: 'Holder', cell: (holder) => html`<b>${ownerName(holder)}</b> ${livenessBadge(holder)}` },
       { title: 'Mode', kind: 'quiet', cell: modeText },
-      { title: 'Held for', kind: 'number', cell: ({ heldMs }) => duration(heldMs) },
-      { title: 'Expires', kind: 'minor', cell: endText },
-      { title: 'Token', kind: 'minor', cell: ({ token }) => copyable(token, `fencing token ${token}`) },
-      { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
+      { title: 'Held for', hint: minimumHint, kind: 'number', cell: ({ heldMs }) => duration(heldMs) },
+      { title: 'Expires', cell: endText },
+      { title: 'Token', cell: ({ token }) => copyable(token, `fencing token ${token}`) },
+      sessionColumn,
       { title: 'Metadata', kind: 'detail', cell: ({ metadata }) => metadataText(metadata) },
       ...(buttons === null ? [] : [{ title: 'Actions', kind: 'number unlabeled', cell: buttons }]),
     ])}
@@ -164,7 +164,12 @@ export function Queue({ queue, queueLength }) {
       { title: 'Position', kind: 'quiet', cell: ({ position }) => number(position) },
       { title: 'Waiter', kind: 'main', cell: (waiter) => html`<b>${ownerName(waiter)}</b>` },
       { title: 'Mode', kind: 'minor quiet', cell: modeText },
-      { title: 'Wait time', kind: 'warn', cell: ({ waitedMs }) => [bar(waitedMs / longestMs), duration(waitedMs)] },
+      {
+        title: 'Wait time',
+        hint: minimumHint,
+        kind: 'warn',
+        cell: ({ waitedMs }) => [bar(waitedMs / longestMs), duration(waitedMs)],
+      },
       {
         title: 'Waiting for',
         cell: ({ waitsFor, withheldBy }) => (withheldBy ? withheldUntil[withheldBy] : waitReasons[waitsFor]),
@@ -176,7 +181,7 @@ export function Queue({ queue, queueLength }) {
         cell: ({ waitEndsInMs }) =>
           waitEndsInMs > extendedWaitMs ? 'not within a day' : `in ${duration(waitEndsInMs)}`,
       },
-      { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
+      sessionColumn,
       sequenceColumn,
     ])}
   <//>`
@@ -189,8 +194,9 @@ export function MultiLockWaiters({ waitingForSeveral: rows = [], severalCount: c
     ${table({ label: 'Multi-lock waiters', rows, keyOf: ({ sequence }) => sequence }, [
       { title: 'Waiter', cell: (waiter) => html`<b>${ownerName(waiter)}</b>` },
       { title: 'Requested', kind: 'minor', cell: ({ locks }) => pluralize(locks.length, 'lock') },
-      { title: 'Wait time', cell: ({ waitedMs }) => duration(waitedMs) },
+      { title: 'Wait time', hint: minimumHint, cell: ({ waitedMs }) => duration(waitedMs) },
       { title: 'Blocked by', cell: ({ busy }) => busy.map((lock) => html`<div>${lockLink(lock)}</div>`) },
+      sessionColumn,
       sequenceColumn,
     ])}
   <//>`

@@ -1,8 +1,8 @@
 // The locks page: lists locks that have holders or waiters, one page at a time, grouped into folders by default.
 import { html } from './preact.js'
 import { badge, Card, empty, loaded, lockLink, Name, Title, uncheckedCard } from './components.js'
-import { duration, number, pluralize } from './format.js'
-import { heldFor, heldMs, holderNames, holderText, modeNames } from './holders.js'
+import { duration, minimumHint, number, pluralize } from './format.js'
+import { heldFor, heldMs, holderCell, holderText, modeNames } from './holders.js'
 import { emptyList, NamePager, pageParams, Search, Switch, useLocks } from './lists.js'
 import { PauseButtons, pausedBadge, PauseNotices, PauseTable, usePauses, withheldBadge } from './pauses.js'
 import { linkWith } from './router.js'
@@ -49,7 +49,7 @@ export function LocksPage({ query, caller }) {
         ${locks.length + folders.length === 0 ? html`<${Card}>${noLocks({ prefix, cursor, only })}<//>` : null}
       `,
     )}
-    <${NamePager} next=${live.data?.cursor} sort=${sort} />
+    <${NamePager} live=${live} sort=${sort} />
   `
 }
 
@@ -114,11 +114,12 @@ export function lockTable(locks, order) {
       cell: ({ lock, withheldBy }) => [lockLink(lock), withheldBy && [' ', withheldBadge(withheldBy)]],
       sort: { id: 'name', by: ({ lock }) => lock },
     },
-    { title: 'Holder', cell: holderNames, sort: { id: 'holder', by: holderText } },
+    { title: 'Holder', cell: holderCell(locks), sort: { id: 'holder', by: holderText } },
     { title: 'Mode', kind: 'minor quiet', cell: ({ holders: [first] }) => (first ? modeNames[first.mode] : null) },
-    { title: 'Held for', kind: 'number', cell: heldFor, sort: { id: 'held', by: heldMs } },
+    { title: 'Held for', hint: minimumHint, kind: 'number', cell: heldFor, sort: { id: 'held', by: heldMs } },
     {
       title: 'Longest wait',
+      hint: minimumHint,
       kind: 'number',
       cell: ({ waitedMs }) => (waitedMs === undefined ? null : duration(waitedMs)),
       sort: { id: 'wait', by: ({ waitedMs }) => waitedMs },

@@ -17,10 +17,16 @@ export function currentCursor(param = 'cursor') {
   return cursorsIn(param).at(-1) ?? null
 }
 
-/** Pages through a list that the node cuts into pages. @param {{ next?: string | null, param?: string, note?: string }} props */
-export function Pager({ next = null, param = 'cursor', note = '' }) {
+/**
+ * Pages through a list that the node cuts into pages.
+ * @param {{ live: import('./live.js').Live<{ cursor?: string | null }>, param?: string, note?: string }} props
+ */
+export function Pager({ live: { data, failure }, param = 'cursor', note = '' }) {
   const cursors = cursorsIn(param)
+  const next = data?.cursor ?? null
   if (cursors.length === 0 && next === null) return null
+  if (failure?.code === 'invalid_request')
+    return pageLinks(param, 'The link to this page may be damaged.', { 'First page': '' })
   return pageLinks(param, `This is page ${number(cursors.length + 1)} of a longer list. ${note}`, {
     'First page': cursors.length > 1 ? '' : null,
     'Previous page': cursors.length > 0 ? cursors.slice(0, -1).join('.') : null,

@@ -22,7 +22,7 @@ export function PartitionsPage({ query }) {
         isPartial ? html`<p class="more">The cluster has too many sessions to find every group.</p>` : null,
       ])}
     <//>
-    <${NamePager} next=${live.data?.cursor} />
+    <${NamePager} live=${live} />
   `
 }
 

@@ -76,22 +76,29 @@ export function sessionName({ session, name }) {
 
 /** Names the locks and waits that end with a session. @param {Pick<Session, 'holds' | 'waits'>} session */
 export function sessionLosses({ holds, waits }, noun = 'lock') {
+  const held = distinctLocks(holds)
+  const awaited = distinctLocks(waits)
   return [
-    lockNames(`It loses ${pluralize(holds.length, noun)}`, holds),
-    lockNames(`It leaves ${pluralize(waits.length, 'queue')}`, waits),
+    lockNames(`It loses ${pluralize(held.length, noun)}`, held),
+    lockNames(`It stops waiting for ${pluralize(awaited.length, 'lock')}`, awaited),
   ]
+}
+
+/** A session can have several requests for one lock. @param {readonly { lock: string }[]} requests */
+export function distinctLocks(requests) {
+  return [...new Set(requests.map(({ lock }) => lock))]
 }
 
 /**
  * @param {string} label
- * @param {readonly { lock: string }[]} requests
+ * @param {readonly string[]} locks
  */
-function lockNames(label, requests) {
-  if (requests.length === 0) return null
-  const unnamed = requests.length - locksNamedMax
+function lockNames(label, locks) {
+  if (locks.length === 0) return null
+  const unnamed = locks.length - locksNamedMax
   return html`<p>${label}:</p>
     <ul class="names" tabindex="0" aria-label=${label}>
-      ${requests.slice(0, locksNamedMax).map(({ lock }) => html`<li><${Name} text=${lock} /></li>`)}
+      ${locks.slice(0, locksNamedMax).map((lock) => html`<li><${Name} text=${lock} /></li>`)}
       ${unnamed > 0 ? html`<li>and ${number(unnamed)} more, which the session's page lists</li>` : null}
     </ul>`
 }

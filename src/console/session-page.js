@@ -2,17 +2,18 @@
 import { html } from './preact.js'
 import { mayOperate } from './access-key.js'
 import { call, withQuery } from './api.js'
-import { Card, definitionList, empty, loaded, lockLink, Metadata, Name, Title } from './components.js'
+import { badge, Card, definitionList, empty, loaded, lockLink, Metadata, Name, Title } from './components.js'
 import { ActionButton, ConfirmDialog } from './confirm-dialog.js'
 import { copyable } from './copy-button.js'
 import { duration, durationAtMost, number, pluralize } from './format.js'
 import { modeNames, revocationNotice, revokedBadge, sequenceColumn } from './holders.js'
 import { useLive } from './live.js'
-import { sessionLosses, sessionName } from './revoked-sessions.js'
+import { distinctLocks, sessionLosses, sessionName } from './revoked-sessions.js'
 import { asLastKnown, unlessStale } from './staleness.js'
 import { collator, pagedTable } from './table.js'
 
 /** @import { Caller, Session } from './responses.d.ts' */
+/** @typedef {Session['waits'][number]} Wait */
 
 /** @type {Record<string, string>} */
 const notFoundMessages = {
@@ -61,7 +62,7 @@ function byLock(rows) {
 /** @param {Session} session */
 function Holds({ holds, revoked }) {
   if (holds.length === 0) return html`<${Card}>${empty(asLastKnown('This session holds no locks.'))}<//>`
-  return html`<${Card} title="Holds ${pluralize(holds.length, 'lock')}">
+  return html`<${Card} title="Holds ${pluralize(distinctLocks(holds).length, 'lock')}">
     ${pagedTable(
       { label: 'Locks held', param: 'locks', rows: byLock(holds), keyOf: ({ lock, token }) => `${token} ${lock}` },
       [
@@ -73,23 +74,26 @@ function Holds({ holds, revoked }) {
   <//>`
 }
 
-/** @param {Session} session */
+/** One row for each lock, with a line for each request that waits for it. @param {Session} session */
 function Waits({ waits }) {
   if (waits.length === 0) return null
-  return html`<${Card} title="Waiting for ${pluralize(waits.length, 'lock')}">
-    ${pagedTable(
-      {
-        label: 'Queued requests',
-        param: 'waits',
-        rows: byLock(waits),
-        keyOf: ({ sequence, lock }) => `${sequence} ${lock}`,
-      },
-      [
-        { title: 'Lock', cell: ({ lock }) => lockLink(lock) },
-        { title: 'Queue position', kind: 'number', cell: ({ position }) => number(position) },
-        sequenceColumn,
-      ],
-    )}
+  const rows = byLock([...Map.groupBy(waits, ({ lock }) => lock)].map(([lock, requests]) => ({ lock, requests })))
+  // The API lists a multi-lock request once for each of its locks.
+  const locksByRequest = Map.groupBy(waits, ({ sequence }) => sequence)
+  const place = (/** @type {Wait} */ { sequence, position }) =>
+    locksByRequest.get(sequence)?.length === 1
+      ? number(position)
+      : badge('plain', 'multi-lock', 'This request waits for several locks together, and is in no queue')
+  const lines =
+    (/** @type {(wait: Wait) => unknown} */ show) =>
+    (/** @type {{ requests: Wait[] }} */ { requests }) =>
+      requests.map((wait) => html`<span class="line">${show(wait)}</span>`)
+  return html`<${Card} title="Waiting for ${pluralize(rows.length, 'lock')}">
+    ${pagedTable({ label: 'Queued requests', param: 'waits', rows, keyOf: ({ lock }) => lock }, [
+      { title: 'Lock', cell: ({ lock }) => lockLink(lock) },
+      { title: 'Queue position', kind: 'number', cell: lines(place) },
+      { ...sequenceColumn, cell: lines(({ sequence }) => sequence) },
+    ])}
   <//>`
 }
 

@@ -29,7 +29,7 @@ export function SessionsPage({ query, caller }) {
     <${Title} text="Sessions"><${Search} prefix=${prefix} /><//>
     ${mayReadAll(caller) ? null : html`<p class="quiet preface">This key lists only the sessions of its own identity.</p>`}
     <${Card}>${loaded(live, ({ rows }) => (rows.length === 0 ? none : sessionTable(rows)))}<//>
-    <${Pager} next=${live.data?.cursor} note="The oldest sessions come first." />
+    <${Pager} live=${live} note="The oldest sessions come first." />
   `
 }
 
@@ -40,7 +40,7 @@ function sessionTable(sessions) {
       title: 'Session',
       cell: ({ session, name, revoked }) => [sessionLink(session, name), revoked && [' ', revokedBadge()]],
     },
-    { title: 'ID', kind: 'minor quiet', cell: ({ session }) => copyable(session, `session ID ${session}`) },
+    { title: 'ID', kind: 'quiet', cell: ({ session }) => copyable(session, `session ID ${session}`) },
     ...(sessions.some(({ identity }) => identity)
       ? [{ title: 'Identity', cell: (/** @type {Sessions['sessions'][number]} */ { identity }) => identity ?? null }]
       : []),
@@ -50,8 +50,8 @@ function sessionTable(sessions) {
       cell: ({ expiresInMs, ttlMs }) => unlessStale([bar(expiresInMs / ttlMs), `in ${duration(expiresInMs)}`]),
     },
     {
-      title: 'Locks',
-      hint: 'Locks that the session holds or waits for',
+      title: 'Requests',
+      hint: 'The grants and waiting requests of the session. It can have several for one lock.',
       kind: 'number',
       cell: ({ requests }) => number(requests),
     },

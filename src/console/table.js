@@ -91,7 +91,9 @@ function heading({ title, kind, hint, sort }, current) {
   const isDescendingNext = order === null ? kind?.includes('number') : order === 'ascending'
   const onClick = () => location.replace(linkWith({ sort: isDescendingNext ? descending : ascending }))
   return html`<th scope="col" class=${kind} aria-sort=${order}>
-    <button type="button" title="Sort this page by ${title.toLowerCase()}" onClick=${onClick}>${title}</button>
+    <button type="button" title="Sort this page by ${title.toLowerCase()}${hint ? `. ${hint}` : ''}" onClick=${onClick}>
+      ${title}
+    </button>
   </th>`
 }
 

@@ -112,7 +112,7 @@ export function addHistory(program: Command): void {
   const command = withExamples(program.command('history'), 'holdfast history nightly-report')
     .summary('list the recent events of a lock')
     .description(
-      'List the recent events of a lock, newest first. A node keeps them in memory, so a busy or restarted node may have none.',
+      'List the recent events of a lock, newest first. A node keeps them in memory, so a busy or restarted node may have none. Their ages are minimums, because a node that was restarted or cut off has learned of them late.',
     )
     .argument('<name>', 'lock name')
     .addOption(
@@ -124,7 +124,7 @@ export function addHistory(program: Command): void {
       return { items: page.events, cursor: page.cursor ?? null }
     })
     const rows = events.map(({ agoMs, type, holder, waiter = holder, endedBy = type, reason, forced }) => [
-      `${durationText(agoMs)} ago`,
+      `at least ${durationText(agoMs)} ago`,
       type,
       waiter === undefined ? null : ownerText(waiter),
       holder?.token ?? null,

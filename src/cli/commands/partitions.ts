@@ -9,7 +9,7 @@ import { Failure, withLockName } from '../common/failures.ts'
 import { limitOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { durationText } from '../output/durations.ts'
-import { ownerText, withheldText } from '../output/lock-tables.ts'
+import { namerFor, ownerText, withheldText } from '../output/lock-tables.ts'
 import { cellMax, compareNames, printable, tableLines } from '../output/table.ts'
 
 interface PartitionFlags extends ConnectionFlags {
@@ -110,6 +110,7 @@ function groupLines(group: GroupStatus, limit: number): readonly string[] {
     worker.maxPartitions ?? null,
     problemsOf(worker),
   ])
+  const nameOf = namerFor(workers)
   const isRunning = ({ state }: { state: string }): number => Number(state === 'running')
   const partitionRows = partitions
     .toSorted((a, b) => isRunning(a) - isRunning(b) || compareNames(a.partition, b.partition))
@@ -117,7 +118,7 @@ function groupLines(group: GroupStatus, limit: number): readonly string[] {
     .map(({ partition, holder, ...facts }) =>
       holder === null
         ? [partition, stateText(facts), null, null, null]
-        : [partition, stateText(facts), ownerText(holder), holder.token, durationText(holder.heldMs)],
+        : [partition, stateText(facts), nameOf(holder), holder.token, durationText(holder.heldMs)],
     )
   return [
     `${printable(group.group)}: ${running}${paused > 0 ? `, ${paused} paused` : ''}`,
@@ -162,13 +163,12 @@ function revocationLines({ partitions }: GroupStatus): readonly string[] {
 
 /** A table of its own, because an error message needs more room than a cell has. */
 function failureLines({ workers, partitions }: GroupStatus, limit: number): readonly string[] {
+  const nameOf = namerFor(workers)
   const rows = workers.flatMap((worker) => {
     const held = partitions.filter(({ cause, holder }) => cause !== undefined && holder?.session === worker.session)
     // The partitions may already have moved to other workers.
     const failures = held.length > 0 ? held : [{ partition: worker.failing[0] ?? '', cause: worker.cause }]
-    return failures.flatMap(({ partition, cause }) =>
-      cause === undefined ? [] : [[partition, ownerText(worker), cause]],
-    )
+    return failures.flatMap(({ partition, cause }) => (cause === undefined ? [] : [[partition, nameOf(worker), cause]]))
   })
   return rows.length === 0 ? [] : ['', ...tableLines(['FAILED', 'WORKER', 'CAUSE'], rows.slice(0, limit))]
 }

@@ -184,8 +184,7 @@ function waiterLines(now: LockStatus): readonly string[] {
 
 /** Renders one cycle of owners that wait for each other. */
 export function deadlockLines({ waits }: Deadlock, format: { cellMax: number }): readonly string[] {
-  const areNamesUnique = new Set(waits.map(({ waiter }) => ownerText(waiter))).size === waits.length
-  const partyText = areNamesUnique ? ownerText : ownerWithSession
+  const partyText = namerFor(waits.map(({ waiter }) => waiter))
   const rows = waits.map(({ waiter, lock, holder, behind, waitedMs }) => [
     partyText(waiter),
     behind === undefined ? lock : `${lock} (behind ${partyText(behind)})`,
@@ -197,6 +196,12 @@ export function deadlockLines({ waits }: Deadlock, format: { cellMax: number }):
     `SUSPECTED DEADLOCK: ${waits.length} owners wait for each other`,
     ...tableLines(['WAITER', 'WAITS FOR', 'HELD BY', 'TOKEN', 'WAITED'], rows, format),
   ]
+}
+
+/** Returns a function that names these distinct parties, with their sessions if some of them have the same name. */
+export function namerFor(parties: readonly Party[]): (party: Party) => string {
+  const areNamesUnique = new Set(parties.map((party) => ownerText(party))).size === parties.length
+  return areNamesUnique ? ownerText : ownerWithSession
 }
 
 /** The session ID comes first, because a long cell is cut off at its end. */
@@ -230,7 +235,13 @@ export function sessionLines({ holds, waits, ...facts }: SessionStatus): readonl
   if (facts.metadata !== null) lines.push('', ...tableLines(['METADATA'], [[JSON.stringify(facts.metadata)]]))
   const held = byName(holds).map(({ lock, token, revoked }) => [lock, revoked === true ? `${token} (revoked)` : token])
   if (held.length > 0) lines.push('', ...tableLines(['HOLDS', 'TOKEN'], held, { cellMax }))
-  const awaited = byName(waits).map(({ lock, position, sequence }) => [lock, position, sequence])
+  // A multi-lock request is listed once for each of its locks, and is in none of their queues.
+  const locksByRequest = Map.groupBy(waits, ({ sequence }) => sequence)
+  const awaited = byName(waits).map(({ lock, position, sequence }) => [
+    lock,
+    locksByRequest.get(sequence)?.length === 1 ? position : 'multi-lock',
+    sequence,
+  ])
   if (awaited.length > 0) lines.push('', ...tableLines(['WAITS FOR', 'POSITION', 'SEQUENCE'], awaited, { cellMax }))
   return lines
 }

@@ -84,10 +84,12 @@ t.test('a long queue and its history have pages, and waiters show their sequence
   t.same(await column(page, 'Queue', 8), [String(last['sequence'])])
   t.ok(await page.getByText('Held by first').isVisible())
   t.same(await findings(page), [])
+  const dialog = await openDialog(page, 'Revoke this lock')
+  await t.resolves(dialog.getByText('waiter-1 is next in the queue.').waitFor(), 'a dialog on page 2 knows who is next')
 
   const { body: multi } = await call(`${url}/v1/locks/acquire`, { body: { ...request, locks: [orders[0], 'free'] } })
   await visit(page, { place: `lock?name=${orders[0]}`, heading: orders[0] ?? '' })
-  t.same(await column(page, 'Multi-lock waiters', 5), [String(multi['sequence'])])
+  t.same(await column(page, 'Multi-lock waiters', 6), [String(multi['sequence'])])
   await visit(page, { place: `session?id=${session}`, heading: 'patient' })
   t.equal((await column(page, 'Queued requests', 3)).at(-1), String(last['sequence']))
 })
@@ -167,6 +169,40 @@ t.test('a paused group whose revoked work goes on is shown as still running', as
   for (const name of ['mail/partitions/0', 'mail/partitions/1']) await post(url, name, 'revoke', {})
   const page = await open(t, browser, `${url}/#/partitions`)
   t.same(await column(page, 'Partition groups', 2), ['2 paused, 2 still running'])
+})
+
+t.test('a session counts each awaited lock once, and marks its multi-lock request', async (t) => {
+  const session = await openSession(url, 'greedy')
+  await take(url, 'both/busy')
+  await take(url, 'both/busy', { session })
+  const body = { session, locks: ['both/busy', 'both/free'], waitMs: 600_000, pollMs: 0 }
+  await call(`${url}/v1/locks/acquire`, { body })
+  const page = await open(t, browser, `${url}/#/lock?name=both/busy`)
+  await page.getByRole('table', { name: 'Multi-lock waiters' }).getByRole('link', { name: session }).click()
+  await page.getByRole('heading', { name: 'Waiting for 2 locks' }).waitFor()
+  t.same(await column(page, 'Queued requests', 1), ['both/busy', 'both/free'])
+  t.same(await page.locator('[data-label="Queue position"]').allInnerTexts(), ['1\nmulti-lock', 'multi-lock'])
+  const dialog = await openDialog(page, 'End this session')
+  t.same(await dialog.getByRole('listitem').allInnerTexts(), ['both/busy', 'both/free'])
+})
+
+t.test('the age of an event is shown as a minimum', async (t) => {
+  await take(url, 'aged')
+  const page = await open(t, browser, `${url}/#/lock?name=aged`)
+  t.match(await page.locator('.history li').innerText(), /at least \d+\ss ago$/)
+})
+
+t.test('every page with a damaged cursor links to its first page', async (t) => {
+  const page = await open(t, browser, url)
+  const lists = ['locks', 'elections', 'jobs', 'partitions', 'sessions'].map((name) => `${name}?cursor`)
+  for (const place of [...lists, 'job?name=a&cursor', 'lock?name=a&cursor', 'lock?name=a&events']) {
+    await page.goto(`${url}/#/${place}=damaged`)
+    const failure = page.getByText('Could not load this data')
+    await failure.waitFor()
+    await page.getByRole('link', { name: 'First page' }).click()
+    await failure.waitFor({ state: 'detached' })
+    t.notMatch(page.url(), 'damaged', place)
+  }
 })
 
 t.test('the header links to the API documentation', async (t) => {
