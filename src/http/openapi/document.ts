@@ -11,7 +11,7 @@ import { ok, RawBody } from '../../service/core/responder.ts'
 import { operation } from '../../service/operations/operation.ts'
 import { routes } from '../routes.ts'
 import type { Route } from '../routes.ts'
-import { bodyExamples, parameterExamples } from './examples.ts'
+import { bodyExamples, exampleHints, parameterExamples } from './examples.ts'
 import { describeRoute } from './routes.ts'
 
 /**
@@ -130,7 +130,10 @@ function completeOperation(operation: DocumentedOperation, schemas: NamedSchemas
     requestBody.required = 'required' in json.schema
     json.schema = schemas.add(withNullableCollections(json.schema), `${name}Request`)
     json.examples = Object.fromEntries(
-      Object.entries(bodyExamples[operationId] ?? {}).map(([key, value]) => [key, { value }]),
+      Object.entries(bodyExamples[operationId] ?? {}).map(([key, value]) => {
+        const description = exampleHints[operationId]?.[key]
+        return [key, { value, ...(description !== undefined && { description }) }]
+      }),
     )
   }
   for (const [status, { content = {}, headers = {} }] of Object.entries(responses))

@@ -49,6 +49,26 @@ export const bodyExamples: Readonly<Record<string, Readonly<Record<string, objec
   replaceMember: { default: { incarnation: '019b52c1f3a07d4e8c2b6f10a9e35d77' } },
 }
 
+const pasteToken = 'Replace `token` with the fencing token from the response to your acquire.'
+
+/** What a reader must change in an example, by operation id and name of the example. */
+export const exampleHints: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  acquireLock: {
+    waiting:
+      'Change `requestId` for each new acquire. A request with the same id is a retry, and gets no second grant.',
+    session: 'Replace `session` with the id from the response that opened your session.',
+  },
+  renewLock: { default: pasteToken },
+  releaseLock: { default: pasteToken },
+  releaseLocks: { default: pasteToken },
+  downgradeLock: { default: pasteToken },
+  revokeLock: { default: pasteToken },
+  breakLock: { default: pasteToken },
+  checkToken: { default: pasteToken },
+  confirmRun: { default: pasteToken },
+  proclaim: { default: pasteToken },
+}
+
 /** Path parameters by name. */
 export const parameterExamples: Readonly<Record<string, string>> = {
   lock: 'report',

@@ -72,6 +72,9 @@ function pageHtml(base: string): string {
     <link rel="stylesheet" href="${base}/index.css" />
   </head>
   <body>
+    <nav aria-label="Holdfast" style="padding: 8px 20px; font: 14px sans-serif">
+      <a href="${base}/../../">Open the web console</a>
+    </nav>
     <div id="swagger-ui"></div>
     <script src="${base}/swagger-ui-bundle.js"></script>
     <script src="${base}/swagger-ui-standalone-preset.js"></script>

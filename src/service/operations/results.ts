@@ -159,7 +159,9 @@ export function problemOf(rejection: Rejection, call: Call): ProblemDetails {
       return notFree(rejection, call)
     case 'already_released': {
       const { code, requestId, token, endedBy } = rejection
-      const detail = `this request was granted with token ${token}, but the grant has ended: ${howItEnded[endedBy]}`
+      // A client library chooses the ids of its requests, so its user could not follow this advice.
+      const advice = call.isFromLibrary === true ? '' : '. To acquire the lock again, send a new `requestId`'
+      const detail = `this request was granted with token ${token}, but the grant has ended: ${howItEnded[endedBy]}${advice}`
       return { code, detail, requestId, ...hideTokens({ token }, call), endedBy }
     }
     case 'already_done':

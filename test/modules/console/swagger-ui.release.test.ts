@@ -2,6 +2,9 @@
 import t from 'tap'
 import { TestCluster } from '../../../src/testing/index.ts'
 import { launch, open } from './browser.ts'
+import { post } from './sample-data.ts'
+
+t.setTimeout(600_000)
 
 t.test('"Try it out" acquires a lock with the example as it is', async (t) => {
   await using cluster = await TestCluster.start({ nodes: 1 })
@@ -38,5 +41,33 @@ t.test('a name that is typed as its hint shows it reaches the node unchanged', a
       await block.getByRole('button', { name: 'Execute' }).click()
       t.has(await (await responded).json(), { [field]: name }, operation)
     }
+  }
+})
+
+t.test('the page says what to change in an example, and links to the console', async (t) => {
+  await using cluster = await TestCluster.start({ nodes: 1 })
+  const browser = await launch()
+  t.teardown(() => browser.close())
+  const [url = ''] = cluster.endpoints
+  const page = await open(t, browser, `${url}/docs`)
+  const acquire = page.locator('#operations-locks-acquireLock')
+  await acquire.locator('.opblock-summary-control').click()
+  await acquire.getByRole('button', { name: 'Try it out' }).click()
+  await acquire.locator('.examples-select select').first().selectOption('waiting')
+  const execute = async () => {
+    const responded = page.waitForResponse(/\/acquire$/)
+    await acquire.getByRole('button', { name: 'Execute' }).click()
+    return (await responded).json()
+  }
+  await post(url, 'report', 'release', { token: (await execute()).token })
+  t.match(await execute(), { code: 'already_released', detail: /send a new `requestId`$/ })
+  t.match(await acquire.innerText(), 'Change requestId for each new acquire')
+
+  await page.locator('#operations-locks-releaseLock .opblock-summary-control').click()
+  await page.getByText('Replace token with the fencing token').waitFor()
+  for (const path of ['docs', 'docs/', 'docs/static/']) {
+    await page.goto(`${url}/${path}`)
+    await page.getByRole('link', { name: 'Open the web console' }).click()
+    await t.resolves(page.getByRole('heading', { name: 'The only member is up' }).waitFor(), path)
   }
 })
