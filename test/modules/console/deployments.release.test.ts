@@ -1,4 +1,5 @@
-// Tests the console behind the manual's nginx, with a JWT, with a key for one prefix, and in a restored cluster.
+// Tests the console behind the manual's nginx, with a JWT, with a key for one prefix, with replicated identities, with
+// Redis keys, and in a restored cluster.
 import t from 'tap'
 import type { Test } from 'tap'
 import { writeFileSync } from 'node:fs'
@@ -9,10 +10,11 @@ import { createKey } from '../../../src/access/access-keys.ts'
 import { startProxy } from '../../support/proxies/proxy.ts'
 import { startTlsCluster } from '../../support/tls/tls-cluster.ts'
 import { callCluster } from '../../support/processes/http-client.ts'
-import { ProcessCluster } from '../../support/processes/process-cluster.ts'
+import { freePort, ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../../support/processes/process-cluster.ts'
+import { withRedis } from '../../support/processes/redis-command.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
-import { column, confirm, launch, open, visit } from './browser.ts'
+import { column, confirm, launch, open, openDialog, visit } from './browser.ts'
 import { enterKey } from './keyed-node.ts'
 
 t.setTimeout(600_000)
@@ -34,10 +36,10 @@ function callerAt({ url }: ClusterNode, key?: string) {
   }
 }
 
-async function startWithAccess(t: Test, access: object): Promise<ClusterNode> {
+async function startWithAccess(t: Test, access: object, flags: Record<string, string> = {}): Promise<ClusterNode> {
   const file = join(temporaryDirectory(t), 'access.json')
   writeFileSync(file, JSON.stringify(access))
-  return (await ProcessCluster.start(t, 1, { 'access-file': file })).node('n1')
+  return (await ProcessCluster.start(t, 1, { 'access-file': file, ...flags })).node('n1')
 }
 
 t.test("behind the manual's nginx, an action needs --allow-origins, and reaches a lock with a slash", async (t) => {
@@ -148,6 +150,54 @@ t.test('a key for one prefix sees and changes only that part of the locks and se
   await page.getByRole('dialog').getByRole('alert').getByText(mixed).waitFor()
   t.notMatch(await page.content(), /secret/, 'the denial does not name the other locks of the session')
   t.match(await asAdmin.post(`sessions/${mixed}/renew`, {}), { requests: 2 }, 'the session is not revoked')
+})
+
+t.test('a replicated identity signs in, and the page follows its permissions and the removal of its key', async (t) => {
+  const admin = createKey()
+  const identities = { admin: { administer: true, keys: [{ id: admin.id, sha256: admin.sha256 }] } }
+  const node = await startWithAccess(t, { identities }, { 'replicate-identities': 'true' })
+  const asAdmin = callerAt(node, admin.key)
+  const key = await until('the identities are replicated', async () => {
+    const added = await asAdmin.post('identities/oncall/keys', { read: ['billing/'] })
+    return typeof added['key'] === 'string' ? added['key'] : null
+  })
+  await asAdmin.acquire('billing/a', { ttlMs, owner: 'web-1' })
+  const page = await open(t, browser, `${node.url}/#/lock?name=billing/a`)
+  await enterKey(page, key)
+  await page.getByText('oncall (read-only)').waitFor()
+  await page.getByText('Held by admin (web-1)').waitFor()
+  t.equal(await page.locator('.actions button').count(), 0)
+
+  await asAdmin.post('identities/oncall', { operate: ['billing/'] })
+  await openDialog(page, 'Revoke this lock')
+  await confirm(page, 'deploy is stuck')
+  await page.locator('.lead').getByText('revoked').waitFor()
+
+  await asAdmin.post('access/remove', { target: 'oncall' })
+  await page.getByRole('heading', { name: 'Sign in' }).waitFor()
+  t.notMatch(await page.content(), /web-1/)
+  t.equal(await page.evaluate('sessionStorage.length'), 0)
+})
+
+t.test("a Redis client's key is listed without its value, and can be revoked and broken", async (t) => {
+  const port = await freePort()
+  const node = (await ProcessCluster.start(t, 1, { redis: `127.0.0.1:${port}` })).node('n1')
+  t.equal(await withRedis({ port }, (redis) => redis.set('report', 'secret-value', 'PX', ttlMs, 'NX')), 'OK')
+  const page = await open(t, browser, `${node.url}/#/locks`)
+  await page.getByRole('link', { name: 'report' }).click()
+  await page.getByText('Redis key', { exact: true }).waitFor()
+  t.notMatch(await page.content(), 'secret-value')
+
+  const dialog = await openDialog(page, 'Revoke this lock')
+  t.match(await dialog.innerText(), /A Redis client is not notified.* can stay held for up to \d+\smin/)
+  await confirm(page, 'it hangs')
+  await page.locator('.lead').getByText('revoked').waitFor()
+  const setAgain = () => withRedis({ port }, (redis) => redis.set('report', 'next', 'PX', ttlMs, 'NX'))
+  t.equal(await setAgain(), null, 'a revoked key stays held')
+  await openDialog(page, 'Break this lock')
+  await confirm(page, 'its holder is gone')
+  await page.getByText('This lock is not held.').waitFor()
+  t.equal(await setAgain(), 'OK')
 })
 
 t.test('a restored cluster shows its quarantine on the pages that it affects, until it ends', async (t) => {
