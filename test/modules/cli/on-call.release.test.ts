@@ -7,6 +7,7 @@ import type { PartitionWork } from '../../../src/client/index.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
 import { environmentFor, holdfast } from '../../support/processes/command-line.ts'
 import { call } from '../../support/processes/http-client.ts'
+import { addWorker, openSession, take } from '../console/sample-data.ts'
 
 async function clusterFor(t: Test, nodes = 1) {
   const cluster = await TestCluster.start({ nodes, time: 'virtual' })
@@ -239,4 +240,41 @@ t.test('without a quorum, ls and show suggest --stale, which names the holders',
     t.match(await run(...read, '--timeout', '500ms'), { code: 115, err: /use --stale/ })
     t.match(await run(...read, '--stale'), { code: 0, out: /web-1/ })
   }
+})
+
+t.test('show and runs name every pause of a lock, and history gives ages as minimums', async (t) => {
+  const { cluster, run } = await clusterFor(t)
+  const client = cluster.client()
+  await client.acquire('deploy/web')
+  await client.pause('deploy/', { reason: 'release freeze' })
+  await client.pause('deploy/web', { reason: 'bad image', durationMs: 3_600_000 })
+  await client.pause('deploy/web-2', { reason: 'unrelated' })
+  for (const command of ['show', 'runs']) {
+    const { out, err } = await run(command, 'deploy/web')
+    t.match(out + err, /release freeze[^]*deploy.web is also paused .*bad image/, command)
+    t.notMatch(out + err, 'unrelated')
+  }
+  t.match((await run('history', 'deploy/web')).out, /^at least \S+ ago +granted/m)
+})
+
+t.test('partitions tells workers with the same name apart, and says when a revoked lock expires', async (t) => {
+  const { cluster, run } = await clusterFor(t)
+  const [url = ''] = cluster.endpoints
+  const first = await addWorker(url, 'mail', { owner: 'worker', held: [0] })
+  const second = await addWorker(url, 'mail', { owner: 'worker', held: [1] })
+  await cluster.client().pause('mail/partitions/', { revoke: true })
+  const { out } = await run('partitions', 'mail')
+  t.match(out, new RegExp(`^0 .* ${first} worker .*\\n1 .* ${second} worker `, 'm'))
+  t.match(out, /The locks of 2 partitions are revoked, and expire in \S+ at the latest/)
+  t.notMatch(out, '--revoke')
+})
+
+t.test('sessions marks the locks of a multi-lock request', async (t) => {
+  const { cluster, run } = await clusterFor(t)
+  const [url = ''] = cluster.endpoints
+  const session = await openSession(url, 'greedy')
+  await take(url, 'busy')
+  await take(url, 'busy', { session })
+  await call(`${url}/v1/locks/acquire`, { body: { session, locks: ['busy', 'free'], waitMs: 600_000, pollMs: 0 } })
+  t.match((await run('sessions', session)).out, /^busy +1 .*\nbusy +multi-lock .*\nfree +multi-lock /m)
 })
