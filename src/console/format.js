@@ -13,6 +13,11 @@ export function duration(ms) {
   return durationWithSpaces(ms).replaceAll(' ', '\u00a0')
 }
 
+/** Formats a lower bound. @param {number} ms */
+export function atLeast(ms) {
+  return `at least ${ms < second ? '0\u00a0s' : duration(ms)}`
+}
+
 /** Formats an upper bound, which must not be rounded down. @param {number} ms */
 export function durationAtMost(ms) {
   const unit = smallestUnit(ms)

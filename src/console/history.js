@@ -1,7 +1,8 @@
-// The list of a lock's recent events.
+// The list of a lock's recent events. Their ages are minimums, because a node that was restarted or cut off has learned
+// of them late.
 import { html } from './preact.js'
 import { badge, Card, empty, loaded, quoted } from './components.js'
-import { duration, durationAtMost } from './format.js'
+import { atLeast, duration, durationAtMost } from './format.js'
 import { endReasons, namerFor } from './holders.js'
 import { useLive } from './live.js'
 import { currentCursor, Pager } from './pager.js'
@@ -22,7 +23,8 @@ export function History({ path }) {
   const nameOf = namerFor(live.data?.events.map(({ holder, waiter }) => waiter ?? holder) ?? [])
   const line = (/** @type {PastEvent} */ event) =>
     html`<li key=${event.id}>
-      ${eventBadge(event)}<span>${describeEvent(event, nameOf)}</span><span class="quiet">${age(event)}</span>
+      ${eventBadge(event)}<span>${describeEvent(event, nameOf)}</span
+      ><span class="quiet">${atLeast(event.agoMs)} ago</span>
     </li>`
   return html`<${Card} title="Recent events">
     ${loaded(live, ({ events }) =>
@@ -43,11 +45,6 @@ function eventBadge({ type, endedBy, forced }) {
   return badge(tones[type] ?? 'plain', labels[type] ?? type)
 }
 
-/** A node that was restarted or cut off has learned of the event late, so it knows only a minimum. @param {PastEvent} event */
-function age({ agoMs }) {
-  return `at least ${agoMs < 1000 ? '0\u00a0s' : duration(agoMs)} ago`
-}
-
 /**
  * @param {PastEvent} event
  * @param {import('./holders.js').Namer} nameOf
@@ -56,7 +53,7 @@ function describeEvent({ type, holder, waiter, endedBy = 'unknown', forced, reas
   if (waiter !== undefined)
     return [
       nameOf(waiter),
-      type === 'left' ? ` stopped waiting after ${duration(waiter.waitedMs)}` : ' joined the queue',
+      type === 'left' ? ` stopped waiting after ${atLeast(waiter.waitedMs)}` : ' joined the queue',
     ]
   if (holder === undefined) return null
   if (type === 'resting') return `Cooldown started, and lasts ${duration(holder.expiresInMs)}`
@@ -69,5 +66,5 @@ function describeEvent({ type, holder, waiter, endedBy = 'unknown', forced, reas
   if (type === 'revoked')
     return [nameOf(holder), ` must release the lock within ${durationAtMost(holder.expiresInMs)}`, why]
   const end = forced ? 'lost the lock when an operator ended its session' : endReasons[endedBy]
-  return [nameOf(holder), ` ${end} (held for ${duration(holder.heldMs)})`, why]
+  return [nameOf(holder), ` ${end} (held for ${atLeast(holder.heldMs)})`, why]
 }

@@ -16,7 +16,7 @@ import {
 } from './components.js'
 import { copyable } from './copy-button.js'
 import { Deadlocks } from './deadlocks.js'
-import { duration, minimumHint, number, pluralize } from './format.js'
+import { atLeast, duration, minimumHint, number, pluralize } from './format.js'
 import { History } from './history.js'
 import { holderButtons } from './holder-actions.js'
 import { endText, livenessBadge, modeText, ownerName, sequenceColumn, sessionColumn, withheldUntil } from './holders.js'
@@ -108,13 +108,13 @@ function HolderCard({ lock, buttons }) {
     <//>`
   return html`<${Card}>
     <div class="lead">
-      <p>Held by <b>${ownerName(holder)}</b> for <span title=${minimumHint}>${duration(holder.heldMs)}</span></p>
+      <p>Held by <b>${ownerName(holder)}</b> for ${atLeast(holder.heldMs)}</p>
       ${livenessBadge(holder)}${buttons?.(holder, ' this lock')}
     </div>
     ${definitionList({
       'Held as': holder.redisKey ? 'Redis key' : null,
       Expires: endText(holder),
-      'Last renewed': holder.silentMs === undefined ? null : unlessStale(`${duration(holder.silentMs)} ago`),
+      'Last renewed': holder.silentMs === undefined ? null : unlessStale(`${atLeast(holder.silentMs)} ago`),
       'Revocation reason': holder.reason === undefined ? null : html`<${Name} text=${holder.reason} />`,
       Identity: holder.identity ?? null,
       Run:

@@ -39,7 +39,7 @@ export function SignIn({ rejection, needsKey, onKey }) {
  */
 export function UnverifiedKey({ failure, hasWorked }) {
   const why = hasWorked
-    ? 'The node accepted this key before, so it may have been removed. The node cannot confirm that now.'
+    ? 'The key has stopped working. It may have been removed, which the node cannot confirm now.'
     : sentence('The last request failed', failure.message)
   return html`<${Title} text="This node does not accept your key" />
     <p role="alert" class="notice bad">

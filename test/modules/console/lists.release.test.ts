@@ -4,7 +4,7 @@ import t from 'tap'
 import { TestCluster } from '../../../src/testing/index.ts'
 import { call } from '../../support/processes/http-client.ts'
 import { findings } from './accessibility.ts'
-import { column, launch, open, openDialog, visit } from './browser.ts'
+import { column, launch, open, openDialog, sizes, tooWide, visit } from './browser.ts'
 import { openSession, post, take } from './sample-data.ts'
 
 t.setTimeout(600_000)
@@ -182,6 +182,8 @@ t.test('a session counts each awaited lock once, and marks its multi-lock reques
   await page.getByRole('heading', { name: 'Waiting for 2 locks' }).waitFor()
   t.same(await column(page, 'Queued requests', 1), ['both/busy', 'both/free'])
   t.same(await page.locator('[data-label="Queue position"]').allInnerTexts(), ['1\nmulti-lock', 'multi-lock'])
+  await page.setViewportSize(sizes.narrow)
+  t.same(await page.evaluate(tooWide), [])
   const dialog = await openDialog(page, 'End this session')
   t.same(await dialog.getByRole('listitem').allInnerTexts(), ['both/busy', 'both/free'])
 })
@@ -190,6 +192,7 @@ t.test('the age of an event is shown as a minimum', async (t) => {
   await take(url, 'aged')
   const page = await open(t, browser, `${url}/#/lock?name=aged`)
   t.match(await page.locator('.history li').innerText(), /at least \d+\ss ago$/)
+  t.match(await page.locator('.lead').innerText(), /^Held by anonymous for at least \d/)
 })
 
 t.test('every page with a damaged cursor links to its first page', async (t) => {

@@ -156,7 +156,7 @@ t.test('a wrong browser clock does not change the displayed times', async (t) =>
   await page.reload()
   t.same(await column(page, 'Runs', 5), started)
   await visit(page, pages.lock)
-  t.match(await page.locator('main').innerText(), /for \d+\s(s|min).*in \d+\smin unless renewed/s)
+  t.match(await page.locator('main').innerText(), /for at least \d+\s(s|min).*in \d+\smin unless renewed/s)
 })
 
 t.test('long names and causes neither squeeze the other columns nor make a row fill the window', async (t) => {
