@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { queryNodes } from '../../../src/cli/common/nodes.ts'
-import { leaderOf, nodeRows } from '../../../src/cli/output/node-status.ts'
+import { describeNoLeader, leaderOf, nodeRows } from '../../../src/cli/output/node-status.ts'
 import { ExchangeError } from '../../../src/client/internal.ts'
 import type { ClusterStatus, Environment } from '../../../src/client/internal.ts'
 import { clusterStatus } from '../../support/cluster-status.ts'
@@ -88,4 +88,10 @@ t.test('a node that hangs does not hide the others, wherever it is in the rotati
 t.test('a gateway that never responds is asked three times, and one that is down only once', async (t) => {
   t.same(await survey('silent'), { leader: null, rows: ['- no answer'], requests: 3 })
   t.same(await survey('refused'), { leader: null, rows: ['- down'], requests: 1 })
+})
+
+t.test('the lack of a leader is stated for the cluster only if every member has responded', async (t) => {
+  const leaderless = (id: string) => ({ kind: 'answered', url: `http://${id}`, view: view(id, []) }) as const
+  t.match(describeNoLeader([leaderless('n1')]), /^no leader .* known to n1\. .*\(n2, n3\) may still be granting locks/)
+  t.match(describeNoLeader(ids.map(leaderless)), /^the cluster has no leader .* All members are running/)
 })
