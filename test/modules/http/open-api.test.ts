@@ -409,8 +409,11 @@ t.test('the page finds its files from each of its paths', async (t) => {
   for (const path of ['/docs', '/docs/', '/docs?a=b', '/docs/?a=b', '/docs/static/']) {
     const links = [...(await app.inject(path)).body.matchAll(/(?:href|src)="(.+?)"/g)]
     t.ok(links.length >= 5, path)
-    for (const [, link = ''] of links)
-      t.equal((await app.inject(new URL(link, `http://node${path}`).pathname)).statusCode, 200, `${link} in ${path}`)
+    for (const [, link = ''] of links) {
+      // The console is served only to a browser.
+      const request = { url: new URL(link, `http://node${path}`).pathname, headers: { accept: 'text/html' } }
+      t.equal((await app.inject(request)).statusCode, 200, `${link} in ${path}`)
+    }
   }
   t.has(await app.inject('/docs/static/index.html'), { statusCode: 302, headers: { location: '../' } })
 })
