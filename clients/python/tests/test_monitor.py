@@ -401,6 +401,7 @@ def test_a_parent_and_its_child_have_their_own_streams_and_both_exit(url, name, 
     assert [line.endswith("it was revoked") for line in result.stderr.splitlines()] == [True, True]
     assert result.stdout.splitlines() == [
         "child: this watch or observer belongs to the parent process: start another after a fork",
+        f"child: the view of '{name}/parent' belongs to the parent process: open another after a fork",
         "child: GrantEvent LossEvent",
         "parent: GrantEvent LossEvent",
         "parent: reset synced granted revoked",

@@ -45,6 +45,7 @@ def lose_lock(role):
 
 events = client.watch(f"{name}/parent")
 seen = list(itertools.islice(events, 2))
+view = client.view(f"{name}/parent")
 wait_for_notices()
 inherited = client._process.transport
 if (child := os.fork()) == 0:
@@ -53,10 +54,11 @@ if (child := os.fork()) == 0:
         wait_until(
             lambda: not (inherited.monitor._thread._running.locked() or inherited._probe_thread._running.locked())
         )
-    try:
-        next(events)
-    except RuntimeError as error:
-        print("child:", error)
+    for read in events.__next__, view.holders:
+        try:
+            read()
+        except RuntimeError as error:
+            print("child:", error)
     lose_lock("child")
     sys.exit()
 assert os.waitpid(child, 0)[1] == 0

@@ -60,6 +60,9 @@ class Mirror(Waitable):
         raise Unavailable("unreachable", f"no node sent the state for {self.subject} in time")
 
     def holders(self) -> tuple[ViewHolder, ...]:
+        # A worker of a preloaded web application would otherwise route by the parent's last state forever.
+        if self._is_inherited():
+            raise RuntimeError(f"{self.subject} belongs to the parent process: open another after a fork")
         version = self._version
         cached_version, holders = self._snapshot
         if cached_version != version:
@@ -75,12 +78,15 @@ class Mirror(Waitable):
 
     def close(self) -> None:
         # A child process shares the socket of the stream with its parent.
-        if os.getpid() == self._pid:
+        if not self._is_inherited():
             self._watch.cancellation.cancel()
             self._notify()
 
     def _is_closed(self) -> bool:
-        return self._watch.cancellation.is_canceled or os.getpid() != self._pid
+        return self._watch.cancellation.is_canceled or self._is_inherited()
+
+    def _is_inherited(self) -> bool:
+        return os.getpid() != self._pid
 
     # The listener's side.
 
