@@ -2,6 +2,7 @@
 
 import asyncio
 import queue
+import sys
 
 import pytest
 
@@ -194,6 +195,32 @@ def test_a_listener_may_fail_read_the_view_and_close_it(open_view, caplog):
     assert view.wait()
     assert calls == [[("a", 1), ("b", 2)]] * 2
     assert "KeyError: 'typo'" in caplog.text
+
+
+def test_a_listener_that_calls_exit_does_not_end_the_view(open_view, caplog):
+    changes = Changes()
+    _, stream = open_view({"a": 1}, lambda change, view: (changes(change, view), sys.exit(1)))
+    send(stream, "released", "a", 1)
+    changes.expect("added a 1", "synced", "removed a 1")
+    assert "SystemExit: 1" in caplog.text
+
+
+async def test_only_the_cancellation_of_its_own_task_ends_an_async_view(async_client, operator, name, caplog):
+    tasks = []
+
+    async def listen(change, _view):
+        tasks.append(asyncio.current_task())
+        connection = asyncio.Future()
+        if change.type == "synced":
+            connection.cancel()
+        await connection
+
+    async with async_client.view(name, on_change=listen) as view:
+        operator.acquire(name)
+        await until_async(lambda: len(tasks) == 2 or not view.is_synced)
+        assert view.is_synced and "CancelledError" in caplog.text
+        tasks[0].cancel()
+        assert await view.wait()
 
 
 async def test_an_async_view_awaits_its_listener_and_ends_with_its_client(async_client, operator, name):

@@ -167,7 +167,7 @@ class AsyncHolderView(BaseView):
             while not mirror.is_exhausted():
                 await _wait_for(mirror, mirror.has_news)
                 while (change := mirror.next_change()) is not None:
-                    with mirror.logging_listener_failure():
+                    with mirror.logging_listener_failure(), _failing_on_foreign_cancellation():
                         result = on_change(change, self)
                         if inspect.isawaitable(result):
                             await result
@@ -674,7 +674,20 @@ def _logging_rejection(name: str) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def _cancel_on_stop(claim: Claim) -> Iterator[None]:
+def _failing_on_foreign_cancellation() -> Iterator[None]:
+    """Keeps the CancelledError of an awaited task or future from ending the current task in silence."""
+    task = asyncio.current_task()
+    assert task is not None
+    try:
+        yield
+    except asyncio.CancelledError as error:
+        if task.cancelling():
+            raise
+        raise RuntimeError("it has awaited a task or future that was canceled") from error
+
+
+@contextlib.contextmanager
+def _cancel_on_stop(claim: Claim, order: StopOrder | None) -> Iterator[None]:
     """Cancels the current task when the work must stop, and raises the reason instead, as `asyncio.timeout` does."""
     task = asyncio.current_task()
     assert task is not None

@@ -633,12 +633,18 @@ def _report_until_end(worker: Worker[Any], on_error: ErrorHandler) -> None:
 
 
 def _start_listener(mirror: Mirror, listener: Callable[[ViewChange], object]) -> None:
+    def report(change: ViewChange) -> None:
+        try:
+            listener(change)
+        except SystemExit as error:
+            raise RuntimeError("sys.exit() cannot end the process from the thread of a listener") from error
+
     def report_changes() -> None:
         with staying_after_fork(), contextlib.closing(mirror):
             while mirror.wait_for(mirror.has_news) and not mirror.is_exhausted():
                 if (change := mirror.next_change()) is not None:
                     with mirror.logging_listener_failure():
-                        listener(change)
+                        report(change)
 
     threading.Thread(target=report_changes, name="holdfast view", daemon=True, context=contextvars.Context()).start()
 
