@@ -1,6 +1,7 @@
 """`run_in_session` in both interfaces, with and without a member lock."""
 
 import asyncio
+import contextlib
 import functools
 import logging
 import queue
@@ -281,6 +282,60 @@ async def test_a_loss_cancels_async_work_with_its_tasks_and_is_no_error(async_cl
     assert await call is None
     assert not is_open(operator, third)
     assert len(warnings_in(caplog)) == 2
+
+
+async def in_task_group(awaitable):
+    async with asyncio.TaskGroup() as group:
+        group.create_task(awaitable)
+
+
+@pytest.mark.parametrize(
+    "run",
+    [
+        lambda leading: leading,
+        asyncio.gather,
+        in_task_group,
+        lambda leading: in_task_group(in_task_group(leading)),
+        asyncio.shield,
+    ],
+    ids=["awaited", "gather", "task group", "nested task groups", "detached"],
+)
+@pytest.mark.parametrize("cause", ["close", "revocation", "loss"])
+async def test_a_block_in_async_work_is_canceled_once_so_that_it_can_clean_up(
+    async_client, operator, clock, name, run, cause
+):
+    sessions = []
+    is_leading = asyncio.Event()
+    cancellations = []
+
+    async def lead(_lock):
+        is_leading.set()
+        try:
+            await asyncio.Future()
+        finally:
+            for _ in range(20):
+                await asyncio.sleep(0)
+            cancellations.append(asyncio.current_task().cancelling())
+
+    async def campaign(session):
+        with contextlib.suppress(holdfast.LockLost):
+            await session.lead(f"{name}/leader", lead)
+
+    async def work(session):
+        sessions.append(session)
+        if len(sessions) == 1:
+            await run(campaign(session))
+
+    call = asyncio.create_task(async_client.run_in_session(work, member=name))
+    await is_leading.wait()
+    if cause == "close":
+        await async_client.close()
+    elif cause == "revocation":
+        revoke_member(operator, sessions[0], clock)
+    else:
+        clock.advance(TTL)
+    await call
+    assert cancellations == [1]
 
 
 async def test_a_group_of_losses_is_no_error(async_client, clock):

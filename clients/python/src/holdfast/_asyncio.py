@@ -47,6 +47,7 @@ from ._settings.options import (
     run_fields,
     wait_seconds,
 )
+from ._stop_order import StopOrder
 from ._uninterrupted import anyio_shield
 
 _ENDED_TASK = object()
@@ -177,6 +178,9 @@ class AsyncHolderView(BaseView):
 class _AsyncLocker[Ttl: Duration](BaseLocker):
     """The methods that a client and a session share."""
 
+    # Only a session of `run_in_session` has one.
+    _stop_order: StopOrder | None = None
+
     def lock(
         self,
         name: str,
@@ -282,7 +286,7 @@ class _AsyncLocker[Ttl: Duration](BaseLocker):
                 handle = create_handle()
                 with (
                     _outlasting_threads(claim, delegates_work=self._client._delegates_work),
-                    _cancel_on_stop(claim),
+                    _cancel_on_stop(claim, self._stop_order),
                 ):
                     yield handle
             except BaseException as error:
@@ -561,7 +565,9 @@ class AsyncClient(_AsyncLocker[Duration], BaseClient):
         session = AsyncSession(self, claim)
         if member is not None:
             session._member = await self._acquire(claim.new_membership(member, member_fields))
-        async with AsyncBlock(lambda: self._hold_as(claim.new_work(), lambda: None)):
+        work_claim = claim.new_work()
+        session._stop_order = StopOrder(work_claim)
+        async with AsyncBlock(lambda: session._hold_as(work_claim, lambda: None)):
             await _execute(work, session)
 
 
@@ -696,11 +702,13 @@ def _cancel_on_stop(claim: Claim, order: StopOrder | None) -> Iterator[None]:
 
     def look() -> None:
         nonlocal reason
-        if reason is None and not claim.has_caller_left() and (reason := claim.stop_reason()) is not None:
+        is_due = reason is None and not claim.has_caller_left() and claim.must_stop()
+        if is_due and (order is None or order.may_cancel(claim)):
+            reason = claim.stop_reason()
             task.cancel(_STOP_MESSAGE)
 
     try:
-        with _Watch(claim, look):
+        with _Watch(claim, look), contextlib.nullcontext() if order is None else order.including(claim, task, look):
             yield
     except asyncio.CancelledError as error:
         # If other code has canceled the task as well, that cancellation must propagate.

@@ -223,6 +223,10 @@ class SessionWorkClaim(MemberClaim):
     def tokens(self) -> dict[str, int]:
         return {}
 
+    def stop_reason(self) -> HoldfastError | None:
+        # A closing session tells its members in no particular order, and the work must not be the last to know.
+        return super().stop_reason() or self.session.stop_reason()
+
     def finish(self, error: BaseException | None) -> None:
         # A closing client must find the manual locks on their way back as soon as the work has ended.
         if self.caller_state is CallerState.WORKING:
