@@ -195,6 +195,23 @@ def test_losses_in_quick_succession_and_failures_back_off(client, clock, name, d
     assert [type(error) for error in call.errors] == [ZeroDivisionError] * 2
 
 
+@pytest.mark.parametrize("is_session_closed", [False, True])
+def test_work_that_returns_before_a_renewal_has_reported_the_loss_starts_again(
+    client, operator, name, caplog, is_session_closed
+):
+    call = Call(client, member=name)
+    session = call.next_session()
+    if is_session_closed:
+        operator.call("DELETE", f"/v1/sessions/{session.id}")
+    else:
+        operator.send("break", name, token=session.member.token)
+    call.end_work()
+    until(lambda: call.thread.done() or not call.sessions.empty())
+    assert not call.thread.done()
+    call.finish()
+    assert call.errors == [] and len(warnings_in(caplog)) == 1
+
+
 def test_an_unrelated_exception_after_a_loss_is_reported(client, clock):
     call = Call(client)
     call.next_session()

@@ -3,6 +3,7 @@
 import contextlib
 import math
 import secrets
+from collections.abc import Callable
 
 from .._base.clock import backoff, now
 from .._base.json_object import Json
@@ -25,6 +26,25 @@ def opening_request(fields: Json) -> Request:
 
 def closing_request(session: str, cluster: str | None) -> Request:
     return Request("DELETE", f"/v1/sessions/{session}", cluster=cluster, lane="release")
+
+
+def read_tokens(session: SessionClaim, call: Callable[[Request], Response]) -> set[int]:
+    """Asks the cluster which grants the session has."""
+
+    def read(path: str) -> Json:
+        request = Request(
+            "GET", f"/v1/sessions/{session.id}{path}", expect={"session": session.id}, may_be_too_large=True
+        )
+        request.cluster = session.cluster
+        return call(request).body
+
+    try:
+        return set(read("/tokens")["tokens"])
+    except HoldfastError as error:
+        if error.code != "not_found":
+            raise
+    # A node of release 2.0.0 can only send the whole session, with the names of all its locks.
+    return {each["token"] for each in read("")["holds"]}
 
 
 def run_session(session: SessionClaim) -> None:
@@ -111,27 +131,10 @@ class SessionProtocol(LeaseProtocol):
         session = self._session
         # A lock that is granted during the read may be missing from the response.
         holders = session.holders()
-        held = self._read_tokens()
+        held = read_tokens(session, lambda request: self._call(request, self._renew_at))
         for token in (holders.keys() - held) & session.holders().keys():
             if holders[token].detect_loss() is None:
                 holders[token].lose_grant(token, LockLost("another client ended it"))
-
-    def _read_tokens(self) -> set[int]:
-        try:
-            return set(self._read("/tokens")["tokens"])
-        except HoldfastError as error:
-            if error.code != "not_found":
-                raise
-        # A node of release 2.0.0 can only send the whole session, with the names of all its locks.
-        return {each["token"] for each in self._read("")["holds"]}
-
-    def _read(self, path: str) -> Json:
-        session = self._session
-        request = Request(
-            "GET", f"/v1/sessions/{session.id}{path}", expect={"session": session.id}, may_be_too_large=True
-        )
-        request.cluster = session.cluster
-        return self._call(request, self._renew_at).body
 
     # Closing.
 

@@ -8,6 +8,7 @@ An interrupted session tells its holders to stop as a lost one does, but is rene
 """
 
 import contextlib
+import functools
 import math
 from enum import Enum, auto
 
@@ -17,7 +18,13 @@ from .._base.json_object import Json
 from .._calls.transport import Transport
 from .._errors import ClientClosed, HoldfastError, LockLost, logger, printable
 from .._leases.session import MemberClaim, SessionClaim
-from .._leases.session_protocol import WORK_CHECK_INTERVAL, MemberProtocol, SessionProtocol, member_protocol
+from .._leases.session_protocol import (
+    WORK_CHECK_INTERVAL,
+    MemberProtocol,
+    SessionProtocol,
+    member_protocol,
+    read_tokens,
+)
 from .._leases.states import CallerState, ProtocolState
 from .._leases.tracking.idle_threads import IdleTimer
 from .inspection import read_request
@@ -27,6 +34,8 @@ from .supervisor import ErrorHandler, Supervisor
 # A member says why it waits this long after its first poll has ended, which makes about a second.
 _EXPLAIN_WAIT_AFTER = 0.75
 _HOLDER_READ_TIMEOUT = 2.0
+# How long an unavailable cluster may delay the check for a loss that no renewal has reported yet.
+_LOSS_CHECK_TIMEOUT = 1.0
 _WARN_OF_WORK_AFTER = 15.0
 # Losses that are less than this far apart back off.
 _QUICK_LOSS = 10.0
@@ -129,6 +138,22 @@ class ReopeningSession(SessionClaim):
         if not self.is_inherited():
             self._record_ending(Ending.LEFT)
             self.close_with_locks()
+
+    def find_unreported_loss(self) -> None:
+        """Work can return because of a loss before any renewal has reported it, for example after a fenced write."""
+        until = now() + _LOSS_CHECK_TIMEOUT
+        call = functools.partial(self.transport.call, until=until, cancellation=self.handover_calls)
+        try:
+            tokens = read_tokens(self, call)
+        except LockLost as loss:
+            self.ending = Ending.LOST
+            self.lose(loss)
+            return
+        except HoldfastError:
+            return
+        if self.membership is not None and self.membership.grant["token"] not in tokens:
+            self.ending = Ending.LOST
+            logger.warning("member lock %r is lost. The work starts again in a new session", self.membership.name)
 
     def close(self) -> None:
         self._record_ending(Ending.STOPPED)
@@ -235,13 +260,17 @@ class SessionWorkClaim(MemberClaim):
 
 
 class _WorkProtocol(MemberProtocol):
-    """It makes no calls, and only keeps the session open for the threads that the work leaves behind."""
+    """It acquires and releases nothing, but keeps the session open for the threads that the work leaves behind."""
+
+    _session: ReopeningSession
 
     def acquire(self) -> None:
         self._claim.grant = self._session.grant
         self._claim.advance(ProtocolState.HOLDING)
 
     def give_back(self) -> None:
+        if self._session.ending is Ending.LEFT and not self._claim.has_raised:
+            self._session.find_unreported_loss()
         self._outlast_block()
 
 
