@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ClientContext } from '../leases/context.ts'
 import { report, runGuarded } from '../runtime/report.ts'
 import { listenTo, Stopper } from '../runtime/stop-signal.ts'
-import { closed } from '../types/errors.ts'
+import { closed, HoldfastError } from '../types/errors.ts'
 import type { HolderEvent, WatchEvent, WatchTarget } from '../types/events.ts'
 import type { HolderChange, HolderView, ViewChange, ViewedHolder, ViewOptions } from '../types/groups.ts'
 import { subscribe } from './watch.ts'
@@ -28,7 +28,9 @@ export class LiveView implements HolderView {
   /** Resolves after the first `synced`, so that a view never starts as an empty group. */
   static async open(context: ClientContext, watched: WatchTarget, options: ViewOptions): Promise<HolderView> {
     const view = new LiveView(context, watched, options)
-    await view.#opened.promise
+    const { timeoutMs = Infinity } = options
+    const timer = timeoutMs === Infinity ? null : context.environment.setTimer(timeoutMs, () => view.#giveUp())
+    await view.#opened.promise.finally(() => timer?.cancel())
     return view
   }
 
@@ -66,6 +68,13 @@ export class LiveView implements HolderView {
     for await (const batch of subscribe(context, { watched, signal, onDisconnect: () => this.#markStale() })) {
       for (const event of batch) if (!signal.aborted) this.#apply(event)
     }
+  }
+
+  #giveUp(): void {
+    if (this.#state !== 'opening') return
+    const message = `unreachable: no node sent the holders for ${this.#subject} within timeoutMs`
+    this.#opened.reject(new HoldfastError('unreachable', message))
+    this.#stopper.stop()
   }
 
   #onFailure(error: unknown): void {

@@ -226,7 +226,7 @@ const checkedCalls = {
     after: rule('the id of an event', (id) => id === null || typeof id === 'string'),
     state: trueOrFalse,
   } satisfies Checks<WatchOptions>,
-  view: { signal, onChange: callback } satisfies Checks<ViewOptions>,
+  view: { ...call, onChange: callback } satisfies Checks<ViewOptions>,
   close: { timeoutMs: checkTimeout },
   'session.acquire': acquireInSession,
   'session.withLock': acquireInSession,

@@ -82,8 +82,13 @@ export interface ViewOptions<Metadata = UntypedMetadata> {
    * `view` resolves. After an outage it gets only the differences. Its errors become process warnings.
    */
   readonly onChange?: ((change: ViewChange<Metadata>, view: HolderView<Metadata>) => void) | undefined
-  /** Closes the view when it aborts. If `view` has not resolved yet, it rejects with `aborted`. */
+  /**
+   * Closes the view when it aborts, even after it has opened. If `view` has not resolved yet, it rejects with `aborted`.
+   * To limit only that wait, use `timeoutMs` instead of `AbortSignal.timeout`.
+   */
   readonly signal?: AbortSignal | undefined
+  /** How long `view` waits for the current holders before it rejects with `unreachable`. Default: no limit. */
+  readonly timeoutMs?: number | undefined
 }
 
 /** A live list of the holders of a lock or prefix. It keeps the process alive until it ends. Disposing of it closes it. */

@@ -109,6 +109,16 @@ t.test('a view does not open before it is synced, unless it is denied or cancele
   await t.rejects(denied.environment.run(denied.opening), { code: 'invalid_request' })
 })
 
+t.test('timeoutMs limits the wait for the first holders, and not the life of the view', async (t) => {
+  const late = open(t, [stream([reset, event('held', 'a', 1)], 'falls silent')], { timeoutMs: 1000 })
+  await t.rejects(late.environment.run(late.opening), { code: 'unreachable' })
+  t.equal(late.environment.nowMs, 1000)
+  const { environment, opening } = open(t, [stream([reset, synced], 'falls silent')], { timeoutMs: 1000 })
+  const view = await environment.run(opening)
+  await environment.pass(5000)
+  t.equal(view.isSynced, true)
+})
+
 t.test('a listener that throws or closes the view breaks nothing, and is not called after the close', async (t) => {
   const warnings = t.capture(process, 'emitWarning')
   let calls = 0

@@ -148,7 +148,7 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
   retireSchedule: (client, options) => client.retireSchedule('x', options),
   observe: (client, options) => client.observe('x', options).next(),
   watch: (client, options) => client.watch('x', options).next(),
-  view: (client, options) => client.view({ prefix: 'x/' }, options),
+  view: (client, options) => client.view({ prefix: 'viewed/' }, options),
   close: async (client, options, environment) => {
     await client.acquire('x')
     await client.close(options)
@@ -204,6 +204,7 @@ function respond(request: SentRequest, isBusy: boolean): ScriptedResult {
   if (path.endsWith('/x/release')) return { status: 200, body: { ...grant, released: true } }
   if (path === '/v1/locks/release') return { status: 200, body: { released: fields['locks'], stale: [] } }
   if (path.includes('prefix=x%2F')) return { status: 200, body: groupOfOneWorker() }
+  if (path.includes('prefix=viewed%2F')) return isBusy ? 'silence' : { status: 200, body: groupOfOneWorker() }
   if (!path.endsWith('/check')) return problem(403, 'forbidden')
   return { status: 200, body: { ...grant, valid: true, holders: [{ ...holder, metadata: null }] } }
 }
