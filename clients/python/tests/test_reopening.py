@@ -269,6 +269,14 @@ def test_a_second_member_of_one_name_says_why_it_waits(client, operator, clock, 
     assert warnings_in(caplog) == [f"waiting to join as {name}, which first\\nprocess holds"]
 
 
+def test_a_member_that_waits_for_a_cooldown_blames_no_holder(client, operator, clock, name, caplog):
+    token = operator.acquire(name, lockDelayMs=60_000)
+    operator.send("break", name, token=token)
+    Call(client, member=name)
+    until(lambda: clock.advance(0.1) or warnings_in(caplog))
+    assert warnings_in(caplog) == [f"waiting to join as {name}"]
+
+
 @pytest.mark.release
 def test_a_denial_ends_the_call(secure_options):
     with holdfast.Client(**secure_options) as client, pytest.raises(holdfast.AccessDenied):

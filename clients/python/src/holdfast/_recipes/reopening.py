@@ -218,7 +218,8 @@ class MembershipClaim(MemberClaim):
             return
         owner = self._read_owner()
         if not self.has_acquire_result():
-            logger.warning("waiting to join as %s, which %s holds", self.name, printable(owner or "another process"))
+            held_by = f", which {printable(owner)} holds" if owner else ""
+            logger.warning("waiting to join as %s%s", self.name, held_by)
 
     def _read_owner(self) -> str | None:
         """The client may lack the permission to read the lock."""
