@@ -19,7 +19,7 @@ const (
 	longPoll = 3 * time.Second
 	// firstPoll is shorter still, because a frozen node is as silent as a long poll, and
 	// would stall even the caller of a free lock. Brief waits still need only one request.
-	firstPoll = 250 * time.Millisecond
+	firstPoll = 200 * time.Millisecond
 	// waitPerAttempt is the longest wait that an attempt asks for. Each attempt
 	// extends the wait, so the total has no limit.
 	waitPerAttempt = 4 * time.Minute

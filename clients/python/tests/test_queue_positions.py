@@ -45,7 +45,7 @@ def test_a_waiter_is_told_each_position_in_its_own_thread(client, operator, name
     assert positions.empty()
 
 
-@pytest.mark.parametrize(("on_queued", "poll_ms"), [(None, 250), (pytest.fail, 0)])
+@pytest.mark.parametrize(("on_queued", "poll_ms"), [(None, 200), (pytest.fail, 0)])
 def test_a_free_lock_takes_one_call_with_or_without_a_handler(serve, url, name, on_queued, poll_ms):
     bodies = []
 

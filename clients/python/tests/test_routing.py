@@ -172,7 +172,7 @@ def test_a_free_lock_is_granted_elsewhere_before_a_frozen_node_has_used_a_long_p
     began = holdfast.now()
     with mock.patch.object(Connection, "receive", receive), holdfast.Client([frozen.url, url]) as client:
         lock = client.acquire(name)
-        assert holdfast.now() - began == pytest.approx(2.25)
+        assert holdfast.now() - began == pytest.approx(2.2)
         lock.release()
 
 
@@ -190,7 +190,7 @@ def test_only_the_first_poll_of_a_waiter_is_short(serve, url, name, operator):
         until(lambda: len(polls) >= 2)
         operator.send("release", name, token=token)
         acquiring.result().release()
-    assert polls[:2] == [250, 3000]
+    assert polls[:2] == [200, 3000]
 
 
 def end_wait(request):

@@ -67,7 +67,7 @@ export const clientMutants: readonly ClientMutant[] = [
     'counts the wait in the queue as validity',
     'grant after a long wait',
     [protocol, '_POLL = 3.0', '_POLL = 50.0'],
-    [protocol, '_FIRST_POLL = 0.25', '_FIRST_POLL = 50.0'],
+    [protocol, '_FIRST_POLL = 0.2', '_FIRST_POLL = 50.0'],
     [call, 'body, attempt.sent_at,', 'body, now(),'],
   ),
   mutant('uses the wall clock', 'wall clock jumps', [clock, clockBody, `    return time.time()\n${clockBody}`]),
@@ -121,7 +121,7 @@ export const clientMutants: readonly ClientMutant[] = [
     'trusts a silent long poll',
     'hung node behind a balancer, while waiting',
     [protocol, '_POLL = 3.0', '_POLL = 50.0'],
-    [protocol, '_FIRST_POLL = 0.25', '_FIRST_POLL = 50.0'],
+    [protocol, '_FIRST_POLL = 0.2', '_FIRST_POLL = 50.0'],
   ),
   mutant('lets waiters take the connection for renewals', 'new connections fail while old ones work', [
     call,

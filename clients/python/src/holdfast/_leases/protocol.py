@@ -26,7 +26,7 @@ from .tracking.idle_threads import IdleTimer
 # The duration of one long poll. It is short, so that a waiter notices a silent node before it loses its queue position.
 _POLL = 3.0
 # The poll until a node has queued the request. A free lock needs no wait, so silence soon reveals a frozen leader.
-_FIRST_POLL = 0.25
+_FIRST_POLL = 0.2
 # The longest wait that one attempt may ask for. Each attempt extends the wait, so the total has no limit.
 _WAIT_MAX = 240.0
 

@@ -32,7 +32,7 @@ from .observer import leader_in
 from .supervisor import ErrorHandler, Supervisor
 
 # A member says why it waits this long after its first poll has ended, which makes about a second.
-_EXPLAIN_WAIT_AFTER = 0.75
+_EXPLAIN_WAIT_AFTER = 0.8
 _HOLDER_READ_TIMEOUT = 2.0
 # How long an unavailable cluster may delay the check for a loss that no renewal has reported yet.
 _LOSS_CHECK_TIMEOUT = 1.0

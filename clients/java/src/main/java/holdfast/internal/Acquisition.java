@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class Acquisition {
   /** A frozen node is as silent as a long poll, and must not stall the caller of a free lock. */
-  private static final long FIRST_POLL_MS = 250;
+  private static final long FIRST_POLL_MS = 200;
 
   /** A waiter must notice a silent node before it loses its queue position. */
   private static final long LONG_POLL_MS = 3000;
