@@ -23,6 +23,7 @@ type command struct {
 	Endpoint  string
 	Endpoints []string
 	Lock      string
+	Metadata  json.RawMessage
 }
 
 type fields map[string]any
@@ -33,29 +34,34 @@ var (
 )
 
 func main() {
-	write(fields{"recipes": []string{"withLock", "revoke"}, "features": []string{"watch"}})
+	write(fields{"recipes": []string{"withLock", "revoke"}, "features": []string{"watch", "runInSession", "setMetadata", "view"}})
 	sessions := map[string]*concurrency.Session{}
-	returns := map[string]chan struct{}{}
+	inboxes := map[string]chan command{}
 	input := json.NewDecoder(os.Stdin)
 	for input.More() {
 		var next command
 		check(input.Decode(&next))
-		if next.Command == "return" {
-			close(returns[next.Cell])
+		if next.Command != "start" {
+			inboxes[next.Cell] <- next
 			continue
 		}
 		if sessions[next.Endpoint] == nil {
 			sessions[next.Endpoint] = connect(next.Endpoints)
 		}
 		session := sessions[next.Endpoint]
+		inbox := make(chan command, 1)
+		inboxes[next.Cell] = inbox
 		switch next.Recipe {
 		case "withLock":
-			returns[next.Cell] = make(chan struct{})
-			go hold(session, next, returns[next.Cell])
+			go hold(session, next, inbox)
 		case "revoke":
 			go revoke(session.Client(), next)
 		case "watch":
 			go watch(session.Client(), next)
+		case "runInSession":
+			go join(session.Client(), next, inbox)
+		case "view":
+			go view(session.Client(), next, inbox)
 		}
 	}
 }
@@ -68,7 +74,7 @@ func connect(endpoints []string) *concurrency.Session {
 	return session
 }
 
-func hold(session *concurrency.Session, start command, returned <-chan struct{}) {
+func hold(session *concurrency.Session, start command, returned <-chan command) {
 	mutex := concurrency.NewMutex(session, start.Lock)
 	retry(mutex.Lock)
 	write(fields{"cell": start.Cell, "report": "started"})
