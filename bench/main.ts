@@ -23,6 +23,7 @@ import { buildIn, thisBuild } from './builds.ts'
 import { measureEviction } from './eviction.ts'
 import { measureFailover } from './failover.ts'
 import { measureFunctions } from './functions.ts'
+import { measureGroups, printGroups } from './groups/groups.ts'
 import { measureIdleHolders } from './idle-holders.ts'
 import { measureListeners } from './listeners.ts'
 import { measureMillion } from './million.ts'
@@ -114,6 +115,12 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     about: "how soon each client reacts to a failed leader, a revocation and a change, beside the peers' libraries",
     defaults: { rounds: 5 },
     present: printTable('Case', 'System', 'Client'),
+  },
+  groups: {
+    measure: measureGroups,
+    about: 'joining, views and rejoining in each client, beside etcd and Curator; --locks N, --sessions N (members)',
+    defaults: { loadSeconds: 0.4, locks: 10_000, sessions: 1000 },
+    present: printGroups,
   },
   'slow-leader': {
     measure: measureSlowLeader,

@@ -82,6 +82,8 @@ export type WhileHeld = () => Promise<void>
 export const locksOfClient = 16
 export const host = '127.0.0.1'
 export const sessionSeconds = 3600
+/** The first segment of the names of a group's members. Sessions can acquire locks below it in every system. */
+export const groupDirectory = 'group'
 
 export const byThinDriver = 'thin driver'
 /** The number of connections that a thin driver's callers share. */

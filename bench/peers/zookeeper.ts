@@ -12,6 +12,7 @@ import { byNodeZooKeeperClient, connectNodeZooKeeperClient } from './node-zookee
 import { Servers } from './servers.ts'
 import {
   byThinDriver,
+  groupDirectory,
   host,
   locksOfClient,
   nodeAt,
@@ -76,7 +77,7 @@ class ZooKeeperCluster implements ReplicatedSystem {
       servers,
       ports.slice(0, 3).map((port) => ({ host, port })),
     )
-    await cluster.#create(['/bench'])
+    await cluster.#create(['/bench', `/${groupDirectory}`])
     return cluster
   }
 

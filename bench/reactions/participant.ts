@@ -21,6 +21,16 @@ export interface Stage {
   readonly cleanup: DisposableStack
 }
 
+/** `leader` is the position of the leader in `addresses`. */
+export function stageOf(
+  addresses: readonly Address[],
+  { leader, cleanup }: { leader: number; cleanup: DisposableStack },
+): Stage {
+  const follower = addresses.find((_, position) => position !== leader)
+  if (follower === undefined) throw new Error('the cluster has no follower')
+  return { addresses, follower, cleanup }
+}
+
 export class Participant {
   readonly label: string
   /** A name that no other participant uses. */
@@ -99,7 +109,7 @@ export class Participant {
 
 export async function expect(channel: Channel, kind: Report['report']): Promise<Report> {
   const report = await channel.next()
-  const hasFailed = report.report === 'settled' && report.code !== null
+  const hasFailed = (report.report === 'settled' || report.report === 'updated') && report.code !== null
   if (report.report !== kind || hasFailed) throw new Error(`expected ${kind}, but got ${JSON.stringify(report)}`)
   return report
 }

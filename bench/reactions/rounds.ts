@@ -8,7 +8,7 @@ import { Collector } from '../report.ts'
 import type { Figures, Result } from '../report.ts'
 import { cases, reactionMaxMs } from './cases.ts'
 import type { Case } from './cases.ts'
-import { Participant } from './participant.ts'
+import { Participant, stageOf } from './participant.ts'
 import type { Outcome, Plan } from './reactions.ts'
 import { contenders, subjects } from './subjects.ts'
 
@@ -38,12 +38,10 @@ async function sample({ measure }: Case, contender: Contender<ReplicatedSystem>)
   await using system = await contender.start()
   using cleanup = new DisposableStack()
   const leader = await system.leaderIndex()
-  const { addresses } = system
-  const follower = addresses.find((_, position) => position !== leader)
-  if (follower === undefined) throw new Error('the cluster has no follower')
+  const stage = stageOf(system.addresses, { leader, cleanup })
   const participants: Participant[] = []
   for (const subject of subjects.filter((each) => each.system === contender.name))
-    participants.push(await Participant.start(subject, { addresses, follower, cleanup }))
+    participants.push(await Participant.start(subject, stage))
   const reactions = await measure({ system, leader, participants, cleanup })
   return Object.fromEntries([...reactions].map(([label, reactionMs]) => [label, [reactionMs, 'ms']]))
 }

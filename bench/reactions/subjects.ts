@@ -3,6 +3,8 @@
 //
 // The adapters of the other systems are in ../peers. They have the recipes `withLock` and `watch`, of which the second
 // reports only `synced` and `granted`. Where the library can take a lock from its holder, they add the recipe `revoke`.
+// For ../groups, etcd's client and Curator also have `runInSession` with a member, `setMetadata` and `view`, but only
+// for a cluster without faults.
 import { join } from 'node:path'
 import { fromRoot } from '../../test/support/checkout.ts'
 import { thisBuild } from '../builds.ts'
@@ -22,6 +24,7 @@ export interface Subject {
 export const contenders = [holdfastOf(thisBuild), zooKeeper, etcd]
 
 export const nodeLabel = 'Node.js `LockClient`'
+export const kazooLabel = 'Python `kazoo`'
 
 const python = ['env', `PYTHONPATH=${pythonPathOf(thisBuild)}`]
 const pythonAdapter = [...python, 'python3', fromRoot('test/clients/conformance/python_adapter.py')]
@@ -38,7 +41,7 @@ export const subjects: readonly Subject[] = [
     run('mvn', ['--batch-mode', '--quiet', '-P-lint', '-DskipTests', 'package'], fromRoot('clients/java')),
   ),
   ofPeer({ system: 'ZooKeeper', label: 'Curator', language: 'Java' }),
-  ofPeer({ system: 'ZooKeeper', label: 'Python `kazoo`', language: 'Python' }),
+  ofPeer({ system: 'ZooKeeper', label: kazooLabel, language: 'Python' }),
   ofPeer({ system: 'etcd', label: 'Go `clientv3`', language: 'Go' }),
 ]
 
