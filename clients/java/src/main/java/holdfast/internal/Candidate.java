@@ -74,25 +74,18 @@ final class Candidate {
   }
 
   private static final class Term extends Handles.OfGrant implements Leadership {
-    private final Lease lease;
-
     Term(Holding holding) {
       super(holding);
-      lease = holding.first().lease;
     }
 
     @Override
     public void proclaim(String value) throws InterruptedException {
-      requireNonNull(value);
-      if (!lease.isHeld()) {
-        ensureActive(); // A revoked leader must not advertise itself.
-      }
-      changeMetadata(latest -> latest.withValue(value));
+      proclaimer.proclaim(requireNonNull(value), signal);
     }
 
     @Override
     public void setMetadata(Map<String, ?> metadata) throws InterruptedException {
-      changeMetadata(Metadata.of(metadata)::keepingValueOf);
+      proclaimer.setMetadata(Metadata.of(metadata)::keepingValueOf, signal);
     }
   }
 }

@@ -10,7 +10,6 @@ import holdfast.StopSignal;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
-import java.util.function.UnaryOperator;
 
 /** The objects that the application gets for its locks. */
 final class Handles {
@@ -46,8 +45,9 @@ final class Handles {
   }
 
   static class OfGrant extends OfSignal implements Grant {
+    final Proclaimer proclaimer;
+
     private final GrantedLock lock;
-    private final Proclaimer proclaimer;
 
     OfGrant(GrantedLock lock, Proclaimer proclaimer, StopSignal signal) {
       super(signal);
@@ -93,11 +93,7 @@ final class Handles {
     @Override
     public void setMetadata(Map<String, ?> metadata) throws InterruptedException {
       Metadata replacement = Metadata.of(metadata);
-      changeMetadata(_ -> replacement);
-    }
-
-    void changeMetadata(UnaryOperator<Metadata> change) throws InterruptedException {
-      proclaimer.publish(change, signal);
+      proclaimer.setMetadata(_ -> replacement, signal);
     }
 
     @Override

@@ -34,13 +34,21 @@ final class Proclaimer {
     latest = new AtomicReference<>(new Update(0, initial, initial));
   }
 
-  /** Applies a change to the latest metadata, and publishes the result. */
-  void publish(UnaryOperator<Metadata> change, StopSignal signal) throws InterruptedException {
-    Update update = latest.updateAndGet(last -> last.next(change));
+  /**
+   * Replaces a leader's value. Like any blocking call, it ends at an interrupt. It also fails after
+   * a revocation, because a revoked leader must not advertise itself.
+   */
+  void proclaim(String value, StopSignal signal) throws InterruptedException {
+    publish(last -> last.withValue(value), signal, lease.end);
+  }
+
+  /** Applies a change for as long as the grant lasts, also after a signal to stop. */
+  void setMetadata(UnaryOperator<Metadata> change, StopSignal signal) throws InterruptedException {
     // Work that was told to stop has an interrupt, and must still be able to say that it drains.
     boolean wasInterrupted = !signal.isActive() && Thread.interrupted();
-    try {
-      send(update, signal);
+    var ended = new Cancellation();
+    try (var listening = lease.end.onCancel(why -> cancelUnlessRevoked(ended, why))) {
+      publish(change, signal, ended);
     } finally {
       if (wasInterrupted) {
         Thread.currentThread().interrupt();
@@ -48,10 +56,11 @@ final class Proclaimer {
     }
   }
 
-  private void send(Update update, StopSignal signal) throws InterruptedException {
+  private void publish(UnaryOperator<Metadata> change, StopSignal signal, Cancellation ended)
+      throws InterruptedException {
+    Update update = latest.updateAndGet(last -> last.next(change));
     Json fields = new Json().put("metadata", update.metadata.json).put("revision", update.revision);
-    var ended = new Cancellation();
-    try (var listening = lease.end.onCancel(why -> cancelUnlessRevoked(ended, why))) {
+    try {
       engine.call(lock.request("proclaim", fields), ended);
     } catch (RejectionException e) {
       if (e.endsLease()) {

@@ -82,6 +82,24 @@ class MetadataTest extends NodeFixture {
   }
 
   @Test
+  void proclaimEndsTheLoopOfALeaderThatIsToldToStop() throws Exception {
+    var started = new CompletableFuture<Void>();
+    var interrupted = new CompletableFuture<InterruptedException>();
+    Worker candidate =
+        client
+            .election(name)
+            .start(term -> {
+              started.complete(null);
+              awaitInterrupt();
+              interrupted.complete(
+                  assertThrows(InterruptedException.class, () -> term.proclaim("progress")));
+            });
+    started.get();
+    candidate.close();
+    assertTrue(interrupted.isDone());
+  }
+
+  @Test
   void revokedHolderSaysThatItDrainsUntilItsRelease() throws Exception {
     try (var session = client.openSession(Duration.ofHours(1))) {
       HeldLock lock = session.mutex(name).acquire();
