@@ -127,6 +127,14 @@ final class SessionKeeper implements Renewer.Subject {
     return "/v1/sessions/" + Names.encode(id);
   }
 
+  /** Returns a request that reads this session, and whose response has the field. */
+  Request read(String suffix, String field) {
+    return Request.get(path() + suffix)
+        .inCluster(cluster)
+        .mayBeTooLarge()
+        .expecting(body -> body.has(field));
+  }
+
   @Override
   public Request renewal() {
     return Request.post(path() + "/renew", new Json())

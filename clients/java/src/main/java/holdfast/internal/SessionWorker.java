@@ -7,6 +7,7 @@ import holdfast.HoldfastSession;
 import holdfast.LeaseLostException;
 import holdfast.Work;
 import holdfast.WorkFailedException;
+import holdfast.internal.StopReason.Loss;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
@@ -21,6 +22,9 @@ final class SessionWorker {
 
   /** The loss of a session that has lasted this long does not add to the backoff. */
   private static final long STABLE_AFTER_MS = 10_000;
+
+  /** How long an outage may delay the check for an unreported loss. */
+  private static final long LOSS_CHECK_TIMEOUT_MS = 1000;
 
   private final Supervisor supervisor;
   private final Repeater repeater;
@@ -85,6 +89,9 @@ final class SessionWorker {
       var handle = new DefaultSession(session, member);
       WorkResult<?> result = callWork(session, member, handle, call);
       repeater.noteWork(engine.clock.now() - startedAt);
+      if (result.stop() == null) {
+        result = new WorkResult<>(null, result.thrown(), findUnreportedLoss(session, member));
+      }
 
       boolean hasClosedSession = StopReason.SESSION_CLOSED.equals(session.signal.stop.reason());
       Throwable failure = result.failure();
@@ -151,6 +158,30 @@ final class SessionWorker {
     // The session outlasts this work, and closing waits for its other holders by themselves.
     signal.detached.cancel(/* mayInterruptIfRunning= */ false);
     return result;
+  }
+
+  /**
+   * Asks the cluster whether the session and its member lock still exist. Work can learn of a loss
+   * in another way, such as a rejected write, and return before the next renewal.
+   */
+  private @Nullable Loss findUnreportedLoss(SessionKeeper session, @Nullable Holding member) {
+    Call read = engine.transport.send(session.read("/tokens", "tokens"), LOSS_CHECK_TIMEOUT_MS);
+    if (!Waits.awaitUninterruptibly(read.done(), LOSS_CHECK_TIMEOUT_MS)) {
+      return null;
+    }
+    try {
+      List<Long> tokens = read.response().body().numbers("tokens");
+      if (member != null && !tokens.contains(member.first().lock.token())) {
+        member.first().lease.lose("", "its session no longer holds it");
+        return member.first().lease.loss();
+      }
+    } catch (HoldfastException e) {
+      if (e instanceof RejectionException rejection && rejection.endsLease()) {
+        session.lease.lose(rejection.endedBy, rejection.detail);
+        return session.lease.loss();
+      }
+    }
+    return null;
   }
 
   private HoldfastException toError(@Nullable Grant member, Throwable failure) {

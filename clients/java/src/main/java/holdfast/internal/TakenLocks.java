@@ -144,12 +144,7 @@ final class TakenLocks {
 
   private Call read(String suffix, String field) {
     Engine engine = session.engine;
-    Request request =
-        Request.get(session.path() + suffix)
-            .inCluster(session.cluster)
-            .mayBeTooLarge()
-            .expecting(body -> body.has(field));
-    Call call = engine.transport.send(request, engine.timeoutMs);
+    Call call = engine.transport.send(session.read(suffix, field), engine.timeoutMs);
     reads++;
     call.whenDone(() -> reads--);
     return call;

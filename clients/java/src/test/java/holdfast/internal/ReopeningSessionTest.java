@@ -163,6 +163,24 @@ class ReopeningSessionTest extends NodeFixture {
   }
 
   @Test
+  void workThatReturnsBeforeItsLossIsReportedIsRepeated() throws Exception {
+    Worker worker =
+        reopening()
+            .withMember(name)
+            .start(session -> {
+              sessions.add(session);
+              switch (sessions.size()) {
+                case 1 -> node.breakLock(session.member());
+                case 2 -> node.closeSession(session.id());
+                default -> {}
+              }
+            });
+    worker.await();
+    assertEquals(3, sessions.size());
+    assertEquals(List.of(), List.copyOf(errors));
+  }
+
+  @Test
   void lossOfAnotherLockLeavesTheWorkRunning() throws Exception {
     Worker worker = reopening().withMember(name).start(this::serve);
     HoldfastSession session = sessions.take();

@@ -93,8 +93,15 @@ final class TestNode implements AutoCloseable {
   }
 
   void revokeSession(String id) throws IOException, InterruptedException {
-    var request =
-        HttpRequest.newBuilder(URI.create(url + "/v1/sessions/" + id + "?revoke=true")).DELETE();
+    delete("/v1/sessions/" + id + "?revoke=true");
+  }
+
+  void closeSession(String id) throws IOException, InterruptedException {
+    delete("/v1/sessions/" + id);
+  }
+
+  private void delete(String path) throws IOException, InterruptedException {
+    var request = HttpRequest.newBuilder(URI.create(url + path)).DELETE();
     assertEquals(204, HTTP.send(request.build(), BodyHandlers.discarding()).statusCode());
   }
 
