@@ -77,7 +77,7 @@ func (m metadata) encode() (json.RawMessage, error) {
 
 // SetMetadata replaces the lock's [Metadata] with the JSON encoding of v, which must be an
 // object of at most 4 KiB. Watches and views report the change. A leader keeps its [Value],
-// unless v has the field "value". SetMetadata does not apply to a partition.
+// unless v has the field "value".
 //
 // It works for as long as the lock is held, also after a revocation or another signal to stop.
 // Pass [context.WithoutCancel] to announce then that the holder is draining. Calls take effect
@@ -93,9 +93,6 @@ func (l *Lock) SetMetadata(ctx context.Context, v any) error {
 }
 
 func (l *Lock) setMetadata(ctx context.Context, v any) error {
-	if l.grant.partition != "" {
-		return errors.New("holdfast: SetMetadata does not apply to a partition, whose metadata belongs to its group")
-	}
 	fields, err := encodeFields(v)
 	if err != nil {
 		return fmt.Errorf("holdfast: %w", err)

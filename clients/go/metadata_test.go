@@ -35,6 +35,21 @@ func TestSetMetadataReplacesAllFieldsWhileTheLockIsHeld(t *testing.T) {
 	})
 }
 
+func TestRestartedWorkOfAPartitionContinuesItsRevisions(t *testing.T) {
+	simulateWorker(t, func(t *testing.T, w *scriptedWorker) {
+		w.script(func() {
+			w.intercept = func(r fakeRequest) (int, object, bool) { return http.StatusOK, object{"token": r.Token}, isUpdate(r) }
+		})
+		call, _ := w.runningPartition()
+		wantErr(t, call.lock.SetMetadata(call.ctx, object{"call": 1}), nil)
+		call.results <- nil
+		advance(2 * time.Second)
+		call = last(w.starts.all())
+		wantErr(t, call.lock.SetMetadata(call.ctx, object{"call": 2}), nil)
+		wantEqual(t, "update", w.lastUpdate(), `2 {"call":2}`)
+	})
+}
+
 func TestALeaderKeepsItsValueAndItsOtherFieldsApart(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		wantErr(t, f.client(Config{}, "a").Lead(t.Context(), "lock", func(ctx context.Context, lock *Lock) error {

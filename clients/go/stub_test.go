@@ -37,9 +37,6 @@ func TestAStubRejectsWhatARealLockRejects(t *testing.T) {
 	wantErr(t, lock.SetMetadata(ctx, object{"state": "canceled"}), context.Canceled)
 	wantErr(t, lock.SetMetadata(context.WithoutCancel(ctx), object{"state": "draining"}), nil)
 	wantEqual(t, "updates", fmt.Sprint(updates), "[map[state:draining]]")
-
-	partition, _ := Stub{Partition: "3"}.Lock(t.Context())
-	wantText(t, fmt.Sprint(partition.SetMetadata(t.Context(), object{})), "does not apply to a partition")
 }
 
 func TestLosingAStubSessionStopsAllItsHolders(t *testing.T) {
