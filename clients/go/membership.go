@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ const (
 	stableSession  = 10 * time.Second
 	// slowJoin is how long a process waits for its member lock before it says so.
 	slowJoin = time.Second
+	// lossCheckTimeout is how long an outage may delay the check for an unreported loss.
+	lossCheckTimeout = time.Second
 )
 
 // ownStops are the causes with which the application itself stops the work of a session.
@@ -60,14 +63,19 @@ func (c *Client) RunInSession(ctx context.Context, work func(context.Context, *S
 // A reopener has the state of RunInSession that outlasts a session.
 type reopener struct {
 	options
-	client *Client
-	work   func(context.Context, *Session) error
-	losses int // in quick succession, up to the latest round
+	client   *Client
+	work     func(context.Context, *Session) error
+	previous *Session // of the latest round, or nil
+	losses   int      // in quick succession, up to the latest round
 }
 
 // runRound opens a session, runs the work in it, and closes it.
 func (r *reopener) runRound(ctx context.Context) (round, error) {
 	c := r.client
+	if r.previous != nil {
+		r.previous.closeThroughOutage(ctx)
+		r.previous = nil
+	}
 	if r.losses > 0 {
 		sleep(ctx, backoff(r.losses-1, reopenDelayMin, reopenDelayMax))
 	}
@@ -75,7 +83,8 @@ func (r *reopener) runRound(ctx context.Context) (round, error) {
 	if err != nil {
 		return round{}, err
 	}
-	defer s.closeAfterHolders(ctx)
+	r.previous = s
+	defer s.closeAfterHolders()
 
 	openedAt := c.now()
 	if err := r.join(ctx, s); err != nil {
@@ -166,7 +175,25 @@ func (s *Session) run(work func(context.Context, *Session) error) (r result) {
 	r.workErr = work(s.Context(), s)
 	r.loss = s.membershipLoss()
 	r.stop = stopSignalOf(s.lease.ctx)
+	if r.stop.err == nil {
+		r.loss = cmp.Or(r.loss, s.findUnreportedLoss())
+	}
 	return r
+}
+
+// findUnreportedLoss asks the cluster whether the session and its member lock still exist. Work
+// can learn of a loss in another way, such as a rejected write, and return before the next renewal.
+func (s *Session) findUnreportedLoss() *LostError {
+	ctx, cancel := context.WithTimeout(s.lease.ctx, lossCheckTimeout)
+	defer cancel()
+	tokens, err := s.readTokens(ctx)
+	switch rejection := asAPIError(err); {
+	case rejection.endsSession():
+		return s.lease.lose(rejection.endedBy, rejection.lossDetail())
+	case err == nil && s.member != nil && !slices.Contains(tokens, s.member.Token()):
+		return s.member.lose("", "its session no longer holds it")
+	}
+	return nil
 }
 
 // membershipLoss returns nil unless the session or its member lock is lost.
@@ -178,22 +205,27 @@ func (s *Session) membershipLoss() *LostError {
 }
 
 // closeAfterHolders closes the session once all its holders have returned, however long that
-// takes. Unless ctx ends, it also waits through an outage until the cluster has closed it.
-func (s *Session) closeAfterHolders(ctx context.Context) {
+// takes. It waits only briefly for the cluster, so that an outage does not hide the work's result.
+func (s *Session) closeAfterHolders() {
 	if isPanicking() {
 		_ = s.Close() // It limits its wait, and logs a failure.
 		return
 	}
-	c, g := s.client, s.lease.grant
+	c := s.client
 	s.beginClose(errSessionClosed)
 	if !isClosedWithin(s.lease.finished, slowClose) {
 		c.warnOfSlowWork(c.work.locksIn(s))
 		<-s.lease.finished
 	}
 	<-s.lease.settled
-	// Leases do not run during an outage, so a lost session would block its replacement for a
-	// TTL. Without a cluster ID, the request could close a session of a rebuilt cluster.
+}
+
+// closeThroughOutage waits until the cluster has closed an ended session, or until ctx ends.
+// Leases do not run during an outage, so that session would block its replacement for a TTL.
+func (s *Session) closeThroughOutage(ctx context.Context) {
+	g := s.lease.grant
+	// Without a cluster ID, the request could close a session of a rebuilt cluster.
 	if s.lease.releaseErr != nil && g.isBound() && ctx.Err() == nil {
-		_, _ = c.transport.do(ctx, g.request("release", outcome{})) // After a rejection, the session expires.
+		_, _ = s.client.transport.do(ctx, g.request("release", outcome{})) // After a rejection, the session expires.
 	}
 }

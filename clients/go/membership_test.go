@@ -140,6 +140,62 @@ func TestAMemberClosesItsLostSessionAndRejoinsAfterALongOutage(t *testing.T) {
 	})
 }
 
+func TestAnOutageDelaysNeitherTheEndOfRunInSessionNorTheWorksError(t *testing.T) {
+	simulateMember(t, func(t *testing.T, m *member) {
+		m.join()
+		m.fail(http.StatusServiceUnavailable)
+		m.returns(errFlush)
+		pass(2 * defaultTimeout)
+		wantEqual(t, "errors", len(m.errs.all()), 1)
+		m.fail(http.StatusServiceUnavailable, "close")
+		pass(time.Minute)
+		wantEqual(t, "sessions while the old one is open", m.count("sessions"), 1)
+		m.heal()
+		pass(time.Second)
+		m.session(2)
+
+		m.fail(http.StatusServiceUnavailable)
+		m.returns(nil)
+		pass(2 * defaultTimeout)
+		wantEqual(t, "has returned", len(m.ended), 1)
+		wantErr(t, <-m.ended, nil)
+		m.heal()
+		pass(5 * time.Second)
+		wantEqual(t, "held", m.held(), 0)
+	})
+}
+
+func TestWorkThatReturnsBeforeItsLossIsReportedIsRepeated(t *testing.T) {
+	for name, lose := range map[string]func(*member){
+		"member lock": func(m *member) { m.take("member", "broken") },
+		"session":     func(m *member) { m.change(func(s *fakeSessionState) { s.isClosed = true }) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateMember(t, func(t *testing.T, m *member) {
+				m.join()
+				lose(m)
+				m.returns(nil)
+				pass(reopenDelayMin)
+				m.session(2)
+				wantEqual(t, "losses", m.logged("was lost"), 1)
+			})
+		})
+	}
+}
+
+func TestWorkThatClosesItsSessionWhileALossIsAnnouncedIsRepeated(t *testing.T) {
+	simulateMember(t, func(t *testing.T, m *member) {
+		lock := m.join().Member()
+		// The goroutine that has found the loss is preempted before it tells the session.
+		loss := lock.grant.lostError("broken", "as scripted")
+		lock.update(func(s *lockState) { s.loss = loss })
+		lock.stopWork(loss)
+		m.steps <- (*Session).Close
+		pass(reopenDelayMin)
+		m.session(2)
+	})
+}
+
 func TestLossesInQuickSuccessionBackOff(t *testing.T) {
 	simulateMember(t, func(t *testing.T, m *member) {
 		m.join()

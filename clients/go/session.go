@@ -217,7 +217,11 @@ func (s *Session) beginClose(cause error) {
 	s.mu.Lock()
 	s.state = max(s.state, sessionClosing)
 	s.mu.Unlock()
+	// A loss that came first must remain the cause, or RunInSession would not join again.
 	s.lease.check()
+	if s.member != nil {
+		s.member.check()
+	}
 	s.lease.stopWork(cause)
 	s.endIfIdle()
 }
