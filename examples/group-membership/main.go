@@ -34,7 +34,7 @@ func serve(ctx context.Context, session *holdfast.Session) error {
 }
 
 func run(name string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	client, err := holdfast.New(holdfast.Config{Owner: name})
 	if err != nil {

@@ -3,7 +3,7 @@ import { LockClient } from 'holdfast/client'
 import { say } from '../processes.js'
 
 const client = new LockClient()
-process.on('SIGTERM', () => void client.close())
+for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => void client.close())
 
 /** @param {import('holdfast/client').HolderView} view */
 function readyWorkers(view) {

@@ -5,7 +5,7 @@ import { say } from '../processes.js'
 
 const name = process.argv[2]
 const client = new LockClient({ owner: name })
-process.on('SIGTERM', () => void client.close())
+for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => void client.close())
 
 /** @param {{ token: number, signal: AbortSignal }} leadership */
 async function coordinate({ token, signal }) {

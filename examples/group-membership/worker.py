@@ -21,7 +21,8 @@ def serve(session: holdfast.Session) -> None:
 
 
 name = sys.argv[1]
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+for number in signal.SIGTERM, signal.SIGINT:
+    signal.signal(number, lambda *_: sys.exit(0))
 
 # Without `follow_members=False`, the client would find the other nodes, and the split would not affect it.
 with holdfast.Client(owner=name, follow_members=False) as client:
