@@ -50,8 +50,14 @@ export function describeNoLeader(nodes: readonly NodeStatus[]): string {
   const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
   const responding = new Set(views.map(({ self }) => self))
   const missing = new Set(views.flatMap(({ members }) => members.map(({ id }) => id))).difference(responding)
-  if (missing.size === 0) return 'the cluster has no leader with a quorum. All members are running; check their logs'
   const names = (ids: ReadonlySet<string>): string => printable([...ids].join(', '))
+  // A node that waits to join lists only itself.
+  if (missing.size === 0 && views.every(({ clusterId }) => clusterId === null))
+    return (
+      `no node that responded (${names(responding)}) is a member of a cluster yet. ` +
+      'Check their logs, or add the URL of a member to --endpoints'
+    )
+  if (missing.size === 0) return 'the cluster has no leader with a quorum. All members are running; check their logs'
   return (
     `no leader with a quorum is known to ${names(responding)}. The members that did not respond (${names(missing)}) ` +
     'may still be granting locks. Check them from their own hosts, and start those that are down'

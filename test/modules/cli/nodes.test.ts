@@ -95,3 +95,12 @@ t.test('the lack of a leader is stated for the cluster only if every member has 
   t.match(describeNoLeader([leaderless('n1')]), /^no leader .* known to n1\. .*\(n2, n3\) may still be granting locks/)
   t.match(describeNoLeader(ids.map(leaderless)), /^the cluster has no leader .* All members are running/)
 })
+
+t.test('a node that waits to join knows only itself, and does not speak for the cluster', async (t) => {
+  const { members, ...rest } = view('n1', [])
+  const joining = { ...rest, clusterId: null, members: members.slice(0, 1) }
+  t.match(
+    describeNoLeader([{ kind: 'answered', url: 'http://n1', view: joining }]),
+    /^no node that responded \(n1\) is a member of a cluster yet/,
+  )
+})
