@@ -53,6 +53,7 @@ export function ClusterPage({ cluster: live, caller }) {
 /** @param {Cluster} cluster */
 function headline(cluster) {
   const { self, members } = cluster
+  if (cluster.clusterId === null) return 'Cluster'
   const down = members.filter(({ reachable }) => !reachable).map(({ id }) => id)
   if (!hasQuorum(cluster))
     return `${self} can reach ${members.length - down.length} of ${pluralize(members.length, 'member')}`

@@ -10,8 +10,18 @@ import { linkWith } from './router.js'
 /** @param {import('./live.js').Live<Cluster>} props */
 export function OutageBanner({ data, failure }) {
   return html`<div role="status">
-    ${failure !== null && isOutage(failure) ? failureNotice(data, failure) : (notLoadedNotice(data) ?? noQuorumNotice(data) ?? quarantineNotice(data))}
+    ${failure !== null && isOutage(failure) ? failureNotice(data, failure) : (notJoinedNotice(data) ?? notLoadedNotice(data) ?? noQuorumNotice(data) ?? quarantineNotice(data))}
   </div>`
+}
+
+/** Such a node does not know the voters. With `--join`, it lists only itself. @param {Cluster | null} cluster */
+function notJoinedNotice(cluster) {
+  if (cluster?.clusterId !== null) return null
+  return html`<section class="notice bad">
+    <h2>${cluster.self} is not a member of a cluster yet</h2>
+    <p>It waits to bootstrap or join a cluster, and has no locks to show until then. Its log says what to do.</p>
+    ${otherMembersAdvice(cluster)}
+  </section>`
 }
 
 /** @param {Cluster | null} cluster */
@@ -41,10 +51,10 @@ function reachText(cluster) {
   const { self, leader } = cluster
   const voters = votersOf(cluster)
   const reached = `${voters.filter(({ reachable }) => reachable).length} of ${pluralize(voters.length, 'voter')}`
-  const reach =
-    spareVoters(cluster) < 0
-      ? `${self} can reach only ${reached}, counting itself.`
-      : `${self} can reach ${reached}, so an election may be in progress.`
+  const isVoter = voters.some(({ id }) => id === self)
+  const tooFew = isVoter ? `only ${reached}, counting itself` : reached
+  const enough = `${reached}, so an election may be in progress`
+  const reach = `${self} can reach ${spareVoters(cluster) < 0 ? tooFew : enough}.`
   return leader === null ? `${reach} Without a leader, it cannot grant, renew or release locks.` : reach
 }
 

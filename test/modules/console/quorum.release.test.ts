@@ -5,6 +5,7 @@ import type { Test } from 'tap'
 import { TestCluster } from '../../../src/testing/index.ts'
 import { prepareScript } from '../../support/processes/cluster-script.ts'
 import { call, callCluster, lockUrl } from '../../support/processes/http-client.ts'
+import { freePort, ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import { findings } from './accessibility.ts'
 import { column, launch, open, visit } from './browser.ts'
 import { take } from './sample-data.ts'
@@ -48,10 +49,25 @@ t.test(
   },
 )
 
-/**
- * Starts a node, and returns a function that makes it report three members. The real states last only for a moment.
- * The members in `silent` are connected, but have not sent their details.
- */
+t.test('a node that waits to join says so, and does not take itself for the only voter', async (t) => {
+  const node = (await ProcessCluster.prepare(t, 1)).node('n1')
+  node.start({ join: `127.0.0.1:${await freePort()}` })
+  await until('the node responds', () => fetch(`${node.url}/healthz`).catch(() => null))
+  const page = await open(t, browser, node.url)
+  await page.getByText('n1 · stale').waitFor()
+  t.match(await mainText(page), /^n1 is not a member of a cluster yet/)
+  t.notMatch(await mainText(page), /election|1 of 1/)
+})
+
+interface FakeView {
+  readonly leader: string | null
+  readonly learner?: string
+  readonly unreachable?: readonly string[]
+  /** The members that are connected, but have not sent their details. */
+  readonly silent?: readonly string[]
+}
+
+/** Starts a node, and returns a function that makes it report three members. The real states last only for a moment. */
 async function startWithFakeView(t: Test) {
   const cluster = await TestCluster.start({ nodes: 1 })
   t.teardown(() => cluster.stop())
@@ -60,12 +76,12 @@ async function startWithFakeView(t: Test) {
   const [self] = body['members'] as object[]
   const page = await open(t, browser, url)
   await page.getByText('· live').waitFor()
-  async function report(view: { leader: string | null; unreachable?: string[]; silent?: string[] }): Promise<void> {
-    const { leader, unreachable = [], silent = [] } = view
+  async function report({ leader, unreachable = [], silent = [], learner }: FakeView): Promise<void> {
     const members = ['n1', 'n2', 'n3'].map((id) => ({
       ...self,
       id,
       role: id === leader ? 'leader' : 'follower',
+      learner: id === learner,
       reachable: !unreachable.includes(id),
       certificates: [...unreachable, ...silent].includes(id) ? undefined : [],
     }))
@@ -99,6 +115,13 @@ t.test('a node without a leader does not count the members whose links have gone
   t.notMatch(await mainText(page), /election/)
   await report({ leader: null })
   await t.resolves(page.getByText('n1 can reach 3 of 3 voters, so an election may be in progress').waitFor())
+})
+
+t.test('a learner does not count itself among the voters that it reaches', async (t) => {
+  const { page, report } = await startWithFakeView(t)
+  await report({ leader: null, learner: 'n1', unreachable: ['n2', 'n3'] })
+  await page.getByText('· stale').waitFor()
+  t.match(await mainText(page), 'n1 can reach 0 of 2 voters.')
 })
 
 t.test('without a quorum, no page waits for a leader before it shows the last known state', async (t) => {
