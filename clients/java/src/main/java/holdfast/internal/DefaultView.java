@@ -73,7 +73,8 @@ final class DefaultView implements HolderView {
   }
 
   private void apply(WatchEvent event) {
-    table.apply(event);
+    // The watcher does not repeat an event, so a skipped removal would leave its holder listed.
+    Waits.repeatWhileHeapIsFull(() -> table.apply(event));
     if (table.isSynced()) {
       firstSync.complete(null);
     }
