@@ -41,9 +41,9 @@ t.test(
     await visit(page, { place: 'lock?name=cache/*', heading: 'cache/*' })
     await page.getByRole('button', { name: 'Pause' }).click()
     await confirm(page, 'only this lock')
-    await page.getByRole('dialog').getByText(`cluster version ${current.clusterVersion}`).waitFor()
-    t.match((await last.get('/v1/pauses')).body, { pauses: [{ scope: 'report' }] }, 'the prefix is not paused instead')
-    await page.getByRole('button', { name: 'Close' }).click()
+    await page.getByRole('button', { name: 'Resume' }).waitFor()
+    const other = await last.post('/v1/locks/cache%2Fprices/acquire', { ttlMs: 600_000 })
+    t.match(other.body, { token: Number }, 'the prefix is not paused instead')
 
     await visit(page, { place: '', heading: 'All 3 members are up' })
     await second.switchTo(current)
@@ -52,7 +52,7 @@ t.test(
     await cluster.finalize()
     await pending.waitFor({ state: 'detached' })
     t.match(await page.getByRole('main').innerText(), new RegExp(`Cluster version\\s+${current.clusterVersion}\\b`))
-    await visit(page, { place: 'locks', heading: 'Locks' })
-    t.match(await column(page, 'Locks', 1), [/^cache\/\*/, /^report/])
+    await visit(page, { place: 'locks?view=flat', heading: 'Locks' })
+    t.match(await column(page, 'Locks', 1), [/^cache\/\*/, /^cache\/prices/, /^report/])
   },
 )
