@@ -47,10 +47,17 @@ t.test(`the Java client keeps the interface of ${latestRelease.version}`, { time
   ].map((method) => `holdfast.${method}:METHOD_NOW_ABSTRACT`)
   // An interface can gain methods, which only a handwritten stub must implement.
   const added = [
+    'Grant.setMetadata(java.util.Map)',
     'HoldfastClient.isReachable()',
+    'HoldfastClient.reopeningSession()',
+    'HoldfastClient.view(java.lang.String)',
+    'HoldfastClient.view(java.lang.String,java.util.function.BiConsumer)',
+    'HoldfastClient.viewPrefix(java.lang.String)',
+    'HoldfastClient.viewPrefix(java.lang.String,java.util.function.BiConsumer)',
     'HoldfastClient.watch(java.lang.String)',
     'HoldfastClient.watchPrefix(java.lang.String)',
     'HoldfastClient$Builder.listener(java.util.function.Consumer)',
+    'HoldfastSession.member()',
   ].map((method) => `holdfast.${method}:METHOD_ADDED_TO_INTERFACE`)
   const changes = await javaBreaks({ older: await buildJar(older), newer: jar })
   t.strictSame(changes.toSorted(), [...nowAbstract, ...added].toSorted())
