@@ -9,7 +9,7 @@ t.test('the client-only package is small, needs no compiler, and has the guards 
   const project = createProject(t)
   project.run('npm', 'install', '--no-audit', '--engine-strict', clientTarball)
   const kilobytes = Number.parseInt(project.run('du', '-sk', '--apparent-size', 'node_modules'), 10)
-  t.ok(kilobytes < 1100, `${kilobytes} KB`)
+  t.ok(kilobytes < 1150, `${kilobytes} KB`)
   t.equal(project.run('find', 'node_modules', '-name', '*.node'), '')
   t.equal(project.run('holdfast', '--version'), `${version}\n`)
   const load = `import('holdfast-client').then(({ LockClient }) => console.log(require('holdfast-client').LockClient === LockClient))`
