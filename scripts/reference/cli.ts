@@ -15,16 +15,14 @@ export function cliPage(): string {
   return page(
     'CLI reference',
     'the commands in src/cli',
-    `Every command and flag of \`holdfast\`. \`holdfast COMMAND --help\` prints the same text. See
-[Command line](../guides/command-line.md) for common tasks, and [Errors](errors.md#cli-exit-codes) for exit codes.
-Write durations with a unit, such as \`500ms\`, \`3s\`, \`2m\` or \`1h\`.`,
+    `Every command and flag of \`holdfast\`. \`holdfast COMMAND --help\` describes them too. See
+[Command line](../guides/command-line.md) for common tasks, [Process supervision](run.md) for signals, and [Errors](errors.md#cli-exit-codes) for exit codes.
+Write durations with a unit, such as \`500ms\`, \`3s\`, \`2m\` or \`1h\`.
+
+Unless its command says otherwise, \`<name>\` is the name of a lock or job, \`<group>\` that of a partition group, and \`<id>\` a member ID.
+Everything after \`--\` is the command to run, with its arguments.`,
     '## Commands',
-    [...groups].map((group) => {
-      const rows = subcommandsOf(program)
-        .filter((command) => command.helpGroup() === group)
-        .map((command) => [linkTo(command), sentence(program.createHelp().subcommandDescription(command))])
-      return table([group.replace(/:$/, '') || 'Command', 'Description'], rows)
-    }),
+    [...groups].map(formatGroup).join('\n'),
     '## Common flags',
     `Every command has these flags, unless its section says otherwise. Commands that contact the cluster read the access key and the CA certificate from
 [environment variables](configuration.md#client-environment-variables).`,
@@ -33,6 +31,18 @@ Write durations with a unit, such as \`500ms\`, \`3s\`, \`2m\` or \`1h\`.`,
   )
 }
 
+function formatGroup(group: string): string {
+  const commands = subcommandsOf(program).filter((command) => command.helpGroup() === group)
+  return `- **${group}** ${commands.map(linkTo).join(', ')}`
+}
+
+/** The sections of the help that the manual has on the pages which the introduction links to. */
+const sectionsElsewhere = /^(Signals|Exit codes, other than those of the command):\n( {2}.*\n?|\n)*/gm
+
+/** The descriptions of arguments that the introduction gives for all commands. */
+const commonArguments =
+  /^(Lock name|Job (\(lock\) )?name|Group name|Name of the partition group|Member ID|Command to run .*|The command and .*)\.$/
+
 type Row = readonly [term: string, description: string]
 
 const isSameRow = (a: Row) => (b: Row) => a[0] === b[0] && a[1] === b[1]
@@ -40,45 +50,66 @@ const isSameRow = (a: Row) => (b: Row) => a[0] === b[0] && a[1] === b[1]
 function formatCommand(command: Command, common: readonly Row[], earlier: readonly Command[]): string {
   const help = command.createHelp()
   const heading = `## ${pathOf(command)}`
-  const { examples, remarks } = manPage.addedHelp(command)
-  const exampleText = examples.replace(/^\s*Examples?:\n/, '').replaceAll(/^ {2}/gm, '')
+  const description = sentence(command.description() || command.summary())
+  const subcommands = subcommandsOf(command)
+  const links = subcommands.length === 0 ? '' : `Commands: ${subcommands.map(linkTo).join(', ')}.`
+  // The usage and the examples of a mere group of commands are those of its subcommands.
+  if (links !== '' && command.options.length === 0) return blocks(heading, description, links)
+  const exampleText = manPage
+    .addedHelp(command)
+    .examples.replace(/^\s*Examples?:\n/, '')
+    .replaceAll(/^ {2}/gm, '')
   // An example that is only the name of the command repeats the usage.
   const exampleBlock = exampleText.trim() === pathOf(command) ? '' : codeBlock('text', exampleText)
-  const summary = [
-    sentence(command.description() || command.summary()),
-    codeBlock('text', `${pathOf(command)} ${command.usage()}`),
-  ]
+  const summary = [description, codeBlock('text', `${pathOf(command)} ${command.usage()}`)]
   const examplesPart = exampleBlock === '' ? [] : ['Examples:', exampleBlock]
   if (command.name() === 'serve')
     return blocks(heading, summary, '[Configuration](configuration.md) lists all its flags.', examplesPart)
-  const subcommands = subcommandsOf(command)
-  const links = subcommands.length === 0 ? '' : `Commands: ${subcommands.map(linkTo).join(', ')}.`
-  if (links !== '' && command.options.length === 0) return blocks(heading, summary, links, examplesPart)
   const options = optionsOf(command).filter((row) => !common.some(isSameRow(row)))
-  const { source, repeated } = repeatedOptions(options, earlier)
+  const { source, repeated } = repeatedOptions(command, options, earlier)
   const parameters = help
     .visibleArguments(command)
-    .map((one) => [code(one.name()), sentence(help.argumentDescription(one))])
+    .map((one): Row => [code(one.name()), sentence(help.argumentDescription(one))])
+    .filter(([, text]) => !commonArguments.test(text))
   return blocks(
     heading,
     summary,
     table(['Argument or flag', 'Description'], [...parameters, ...options.filter((row) => !repeated.includes(row))]),
-    source === undefined ? '' : `These flags work as in ${linkTo(source)}: ${flagsOf(repeated)}.`,
+    source === undefined ? '' : `As in ${linkTo(source)}: ${flagsOf(repeated)}.`,
     describeMissing(common, command),
     links,
     examplesPart,
-    codeBlock('text', remarks),
+    formatRemarks(command, earlier),
   )
 }
 
-/** Finds the earlier command that describes most of these options in the same words, if it has at least two. */
+/** Formats the text at the end of the help. A last paragraph that an earlier command has too becomes a link. */
+function formatRemarks(command: Command, earlier: readonly Command[]): string {
+  const paragraphs = remarksOf(command)
+  const last = paragraphs.at(-1)
+  const source = last === '' ? undefined : earlier.find((other) => remarksOf(other).at(-1) === last)
+  if (source === undefined) return codeBlock('text', paragraphs.join('\n\n'))
+  const own = codeBlock('text', paragraphs.slice(0, -1).join('\n\n'))
+  return blocks(own, `The last paragraph of ${linkTo(source)} applies too.`)
+}
+
+function remarksOf(command: Command): readonly string[] {
+  return manPage.addedHelp(command).remarks.replaceAll(sectionsElsewhere, '').trim().split('\n\n')
+}
+
+/**
+ * Finds the earlier command that describes most of these options in the same words. It must have at least two of them,
+ * unless both commands are subcommands of the same one.
+ */
 function repeatedOptions(
+  command: Command,
   options: readonly Row[],
   earlier: readonly Command[],
 ): { readonly source?: Command; readonly repeated: readonly Row[] } {
+  const isSibling = (other: Command): boolean => other.parent === command.parent && other.parent !== program
   const [best] = earlier
     .map((source) => ({ source, repeated: options.filter((row) => optionsOf(source).some(isSameRow(row))) }))
-    .filter(({ repeated }) => repeated.length >= 2)
+    .filter(({ source, repeated }) => repeated.length >= (isSibling(source) ? 1 : 2))
     .toSorted((a, b) => b.repeated.length - a.repeated.length)
   return best ?? { repeated: [] }
 }
@@ -97,7 +128,9 @@ function flagsOf(rows: readonly Row[]): string {
 
 function optionsOf(command: Command): readonly Row[] {
   const help = command.createHelp()
-  const rowOf = (option: Option): Row => [code(option.flags), sentence(help.optionDescription(option))]
+  // A switch is off unless it is given.
+  const describe = (option: Option): string => help.optionDescription(option).replace(' (default: false)', '')
+  const rowOf = (option: Option): Row => [code(option.flags), sentence(describe(option))]
   return command.options.filter(({ hidden }) => !hidden).map(rowOf)
 }
 

@@ -1,6 +1,6 @@
 // Generates http-api.md from the OpenAPI document of a node and from recorded examples.
 import type { Example, Recording } from './http-examples.ts'
-import { fieldTable, Schemas, SharedFields } from './http-fields.ts'
+import { Schemas, SharedFields } from './http-fields.ts'
 import type { RouteFields, Schema } from './http-fields.ts'
 import { anchorOf, blocks, code, codeBlock, page, sentence, table } from './markdown.ts'
 
@@ -39,6 +39,8 @@ interface Response {
   readonly headers?: Readonly<Record<string, { readonly description?: string }>>
 }
 
+type Success = readonly [status: string, response: Response]
+
 /** The fields of each part of an exchange. */
 type Parts = Readonly<Record<'query' | 'body' | 'response', SharedFields>>
 
@@ -71,8 +73,14 @@ export function httpApiPage({ openApi, examples }: Recording): string {
   const sections = [...tags]
     .map((tag) => ({ title: titles[tag] ?? tag, routes: routes.filter((route) => route.tags.includes(tag)) }))
     .filter((section) => section.routes.length > 0)
+  const objects = schemas.shared.map((name) => ({
+    name,
+    link: `[${name}](#${anchorOf(name)})`,
+    fields: schemas.fieldsOf(document.components.schemas[name] ?? {}, 'response'),
+  }))
   const parts = partsOf(
     sections.flatMap((section) => section.routes),
+    objects,
     schemas,
   )
   const examplesOf = (route: Route) => examples.filter((example) => routeOf(example, routes) === route)
@@ -87,7 +95,7 @@ and as an interactive page at \`/docs\`.`,
     conventions,
     formatHeaders(routes),
     '## Common fields',
-    'These fields mean the same in many routes. Each route lists those that it has, after a table of its own fields.',
+    'These fields mean the same in many routes. Each route or object lists those that it has, after a table of its own fields.',
     Object.values(parts).map((part) => part.formatCommon()),
     sections.map(({ title, routes }) =>
       blocks(
@@ -96,9 +104,7 @@ and as an interactive page at \`/docs\`.`,
       ),
     ),
     '## Objects',
-    schemas.shared.map((name) =>
-      blocks(`### ${name}`, fieldTable('field', schemas.fieldsOf(document.components.schemas[name] ?? {}, 'response'))),
-    ),
+    objects.map((object) => blocks(`### ${object.name}`, parts.response.formatRoute(object))),
   )
 }
 
@@ -113,10 +119,12 @@ const conventions = `## Conventions
 - Fencing tokens are integers below 2^53. Every grant gets a higher one.
 - Percent-encode a lock name in a path, including \`/\` as \`%2F\`. A name has 1 to 512 bytes of UTF-8, without control
   characters or byte order marks. Names are compared byte by byte, so the two Unicode forms of \`café\` are two locks.
+- A successful response has the status 200, unless its route lists others.
 - An error response is a [problem object](#problem) with a \`code\` from [Errors](errors.md). Each route lists only its own codes,
   and not these general ones: ${commonErrors.map(code).join(', ')}.
 - Each route names the [permission](../operations/access-control.md) that it needs if the cluster has access control.
-- The examples are real exchanges. They omit the [common headers](#headers) and the content type of a successful JSON response, and have fixed values for IDs, dates and log indexes.`
+- The examples are real exchanges. They omit the [common headers](#headers) and the content type of a successful JSON response, and have fixed values for IDs, dates and log indexes.
+  Three dots stand for content that another example shows.`
 
 function formatHeaders(routes: readonly Route[]): string {
   const sent = routes.flatMap(({ parameters = [] }) => parameters).filter((parameter) => parameter.in === 'header')
@@ -134,7 +142,7 @@ function formatHeaders(routes: readonly Route[]): string {
   )
 }
 
-function partsOf(routes: readonly Route[], schemas: Schemas): Parts {
+function partsOf(routes: readonly Route[], objects: readonly RouteFields[], schemas: Schemas): Parts {
   const queries = routes.map((route) => queryOf(route, schemas))
   const bodies = routes.map((route) => bodyOf(route, schemas))
   const responses = routes.flatMap((route) =>
@@ -146,7 +154,7 @@ function partsOf(routes: readonly Route[], schemas: Schemas): Parts {
   return {
     query: new SharedFields('query parameter', queries),
     body: new SharedFields('body field', bodies),
-    response: new SharedFields('response field', responses),
+    response: new SharedFields('response field', [...objects, ...responses]),
   }
 }
 
@@ -163,9 +171,7 @@ function formatRoute(route: Route, schemas: Schemas, parts: Parts, examples: rea
     `${sentence(route.summary)} ${permission}`,
     parts.query.formatRoute(queryOf(route, schemas)),
     parts.body.formatRoute(bodyOf(route, schemas)),
-    successesOf(route).map(
-      ([status, response]) => `**Response ${status}:** ${formatResponse(route, response, schemas, parts)}`,
-    ),
+    successesOf(route).map((success) => formatResponse(route, success, schemas, parts)),
     errors.length === 0 ? '' : `**Errors:** ${errors.join(', ')}.`,
     examples.map(({ caption, request, response }) =>
       blocks(
@@ -177,20 +183,22 @@ function formatRoute(route: Route, schemas: Schemas, parts: Parts, examples: rea
   )
 }
 
-function formatResponse(route: Route, response: Response, schemas: Schemas, parts: Parts): string {
-  const description = sentence(response.description)
+function formatResponse(route: Route, [status, response]: Success, schemas: Schemas, parts: Parts): string {
+  const summary = `**Response ${status}:** ${sentence(response.description)}`
   const link = schemas.linkTo(schemaOf(response))
-  if (link !== undefined) return `${description} See ${link}.`
+  if (link !== undefined) return `${summary} See ${link}.`
   const { base, own } = schemas.splitByBase(schemaOf(response), 'response')
-  const inheritance = base === undefined ? '' : ` It is like ${base}, except for the following fields.`
-  return blocks(description + inheritance, parts.response.formatRoute({ link: linkTo(route), fields: own }))
+  const fields = parts.response.formatRoute({ link: linkTo(route), fields: own })
+  if (base !== undefined) return blocks(`${summary} It is like ${base}, except for the following fields.`, fields)
+  const followsConventions = successesOf(route).length === 1 && summary === '**Response 200:** Success.'
+  return followsConventions ? fields : blocks(summary, fields)
 }
 
 function queryOf(route: Route, schemas: Schemas): RouteFields {
   const fields = (route.parameters ?? [])
     .filter((parameter) => parameter.in === 'query')
     .map(({ name, required, description = '', schema }) =>
-      schemas.field(name, { ...schema, description }, required === true ? ', required' : ''),
+      schemas.field(name, { ...schema, description }, required === true ? ['required'] : []),
     )
   return { link: linkTo(route), fields }
 }
@@ -199,7 +207,7 @@ function bodyOf(route: Route, schemas: Schemas): RouteFields {
   return { link: linkTo(route), fields: schemas.fieldsOf(schemaOf(route.requestBody ?? {}), 'request') }
 }
 
-function successesOf({ responses }: Route): readonly (readonly [status: string, response: Response])[] {
+function successesOf({ responses }: Route): readonly Success[] {
   return Object.entries(responses).filter(([status]) => Number(status) < 400)
 }
 

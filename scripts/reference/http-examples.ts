@@ -35,6 +35,8 @@ interface Step {
   /** Default: 200. */
   readonly status?: number
   readonly caption?: string
+  /** Fields of the response, at any depth, whose content another example shows. */
+  readonly elide?: readonly string[]
   /** Shortens a body that is not JSON. */
   readonly excerpt?: (text: string) => string
 }
@@ -58,24 +60,25 @@ export async function recordExamples(): Promise<Recording> {
 
 async function recordLocks(api: Recorder): Promise<void> {
   const lock = '/v1/locks/report'
+  const elide = ['holders', 'holder']
   const first = { ttlMs: 30_000, owner: 'host-a', requestId: '0d7e3f52-8a41-4c6b' }
   const second = { ttlMs: 30_000, owner: 'host-b', requestId: '9f102b5c-7e94-a6d3' }
   const token = tokenIn(await api.record(`POST ${lock}/acquire`, { body: first, caption: 'The lock is free' }))
-  await api.record(`POST ${lock}/acquire`, { body: second, status: 423, caption: 'The lock is held' })
+  await api.record(`POST ${lock}/acquire`, { body: second, status: 423, caption: 'The lock is held', elide })
   const waiting = { ...second, waitMs: 60_000, pollMs: 0 }
   await api.record(`POST ${lock}/acquire`, { body: waiting, status: 202, caption: 'The request is queued' })
   await api.record(`GET ${lock}`)
-  await api.record('GET /v1/locks?prefix=rep')
-  await api.record(`GET ${lock}/requests/${second.requestId}`)
+  await api.record('GET /v1/locks?prefix=rep', { elide })
+  await api.record(`GET ${lock}/requests/${second.requestId}`, { elide })
   await api.record(`DELETE ${lock}/requests/${second.requestId}`)
   await api.recordStream('GET /v1/events?lock=report', {}, /"synced".*\n/)
   await api.recordStream('GET /v1/notices', {}, /"leader":.*\n/)
   await api.record(`POST ${lock}/renew`, { body: { token } })
-  await api.record(`POST ${lock}/check`, { body: { token } })
+  await api.record(`POST ${lock}/check`, { body: { token }, elide })
   await api.record(`POST ${lock}/proclaim`, { body: { token, metadata: { value: 'http://10.0.0.7:8080' } } })
   await api.record(`POST ${lock}/downgrade`, { body: { token } })
   await api.record(`POST ${lock}/release`, { body: { token } })
-  await api.record(`GET ${lock}/events?limit=1`)
+  await api.record(`GET ${lock}/events?limit=1`, { elide })
 
   const body = { locks: ['accounts/1', 'accounts/2'], ttlMs: 30_000, requestId: '5b2c91e0-47d8-4f3a' }
   const { locks } = (await api.record('POST /v1/locks/acquire', { body })).body
@@ -87,7 +90,7 @@ async function recordTakingAway(api: Recorder): Promise<void> {
   const token = tokenIn(await api.send(`POST ${lock}/acquire`, { body: { owner: 'host-a' } }))
   await api.record(`POST ${lock}/revoke`, { body: { token, reason: 'maintenance' } })
   await api.record(`POST ${lock}/renew`, { body: { token }, status: 412, caption: 'The lock was revoked' })
-  await api.record(`POST ${lock}/break`, { body: { token, reason: 'the holder hangs' } })
+  await api.record(`POST ${lock}/break`, { body: { token, reason: 'the holder hangs' }, elide: ['holders'] })
 }
 
 async function recordSessions(api: Recorder, cluster: TestCluster): Promise<void> {
@@ -119,7 +122,7 @@ async function recordJobs(api: Recorder): Promise<void> {
     status: 204,
   })
   await api.record('POST /v1/jobs/backup/run-now')
-  await api.record('GET /v1/jobs')
+  await api.record('GET /v1/jobs', { elide: ['last', 'schedule'] })
   await api.record('GET /v1/jobs/backup')
   await api.record('DELETE /v1/jobs/backup?run=2030-01-01')
   const schedule = { cron: '30 2 * * *', catchUpMs: 60_000, now: Date.parse('2030-01-04T02:30:10Z') }
@@ -162,7 +165,7 @@ async function waitInQueue(api: Recorder): Promise<void> {
 
 async function recordNode(api: Recorder): Promise<void> {
   await api.recordStream('GET /v1/calls', { Connection: 'Upgrade', Upgrade: 'holdfast-calls' }, /\n/)
-  await api.record('GET /v1/access')
+  await api.record('GET /v1/access', { elide: ['usage'] })
   await api.record('GET /v1/usage')
   await api.record('GET /healthz')
   await api.record('GET /readyz')
@@ -173,15 +176,16 @@ async function recordNode(api: Recorder): Promise<void> {
 }
 
 async function recordIdentities(api: Recorder, cluster: TestCluster): Promise<void> {
+  const elide = ['consequences']
   await cluster.until(api.record('POST /v1/access/replicate'))
   const admin = { 'worker-1': { administer: true } }
   const identities = { ...admin, billing: { hold: ['billing/'] } }
-  await api.record('POST /v1/identities', { body: { identities, prune: true, dryRun: true } })
+  await api.record('POST /v1/identities', { body: { identities, prune: true, dryRun: true }, elide })
   await api.record('POST /v1/identities/billing/keys', { body: { hold: ['billing/'], note: 'invoice workers' } })
-  await api.record('POST /v1/identities/billing', { body: { read: ['*'], limit: 5000 } })
-  await api.record('POST /v1/identities/billing/rotate', { body: { graceMs: 86_400_000 } })
-  await api.record('POST /v1/access/revoke', { body: { target: 'billing' } })
-  await api.record('POST /v1/access/remove', { body: { target: 'billing' } })
+  await api.record('POST /v1/identities/billing', { body: { read: ['*'], limit: 5000 }, elide })
+  await api.record('POST /v1/identities/billing/rotate', { body: { graceMs: 86_400_000 }, elide })
+  await api.record('POST /v1/access/revoke', { body: { target: 'billing' }, elide })
+  await api.record('POST /v1/access/remove', { body: { target: 'billing' }, elide })
   await api.record('GET /v1/identities')
 }
 
@@ -189,8 +193,8 @@ async function recordCluster(api: Recorder, cluster: TestCluster): Promise<void>
   const members = '/v1/cluster/members'
   await cluster.advance(1000)
   await api.record('POST /v1/pauses', { body: { scope: 'deploy/', reason: 'release freeze', durationMs: 172_800_000 } })
-  await api.record('GET /v1/pauses')
-  await api.record('DELETE /v1/pauses?scope=deploy/')
+  await api.record('GET /v1/pauses', { elide: ['pauses'] })
+  await api.record('DELETE /v1/pauses?scope=deploy/', { elide: ['resumed'] })
   await api.record('GET /v1/cluster')
   await cluster.until(api.record(`GET ${members}/n2/can-stop`))
   await api.record('POST /v1/cluster/finalize-upgrade', { body: {} })
@@ -231,9 +235,10 @@ class Recorder {
 
   async record(line: Line, step: Step = {}): Promise<HttpResponse> {
     const response = await this.send(line, step)
-    const { body, caption = '', excerpt } = step
+    const { body, caption = '', elide, excerpt } = step
     const sent = body === undefined ? '' : `\nContent-Type: application/json\n\n${formatJson(body)}`
-    const received = excerpt?.(response.text) ?? (response.text === '' ? '' : formatJson(normalize(response.body)))
+    const received =
+      excerpt?.(response.text) ?? (response.text === '' ? '' : formatJson(normalize(response.body), elide))
     this.#add(line, caption, sent, { ...response, text: received })
     return response
   }
@@ -321,13 +326,15 @@ function withFixedIds(response: string, sent: string): string {
 const idPattern = /\b[0-9a-f]{32}\b/g
 
 /** Formats JSON with indentation, but keeps an object or array on one line if it fits. */
-function formatJson(value: unknown, indent = ''): string {
+function formatJson(value: unknown, elide: readonly string[] = [], indent = ''): string {
   if (typeof value !== 'object' || value === null) return JSON.stringify(value)
   const [open, close] = Array.isArray(value) ? '[]' : '{}'
   const inner = `${indent}  `
-  const items = Object.entries(value).map(
-    ([key, item]) => `${Array.isArray(value) ? '' : `${JSON.stringify(key)}: `}${formatJson(item, inner)}`,
-  )
+  const items = Object.entries(value).map(([key, item]) => {
+    const name = Array.isArray(value) ? '' : `${JSON.stringify(key)}: `
+    const ellipsis = Array.isArray(item) ? '[...]' : '{...}'
+    return name + (elide.includes(key) ? ellipsis : formatJson(item, elide, inner))
+  })
   const oneLine = `${open}${items.join(', ')}${close}`
   if (!oneLine.includes('\n') && indent.length + oneLine.length <= 100) return oneLine
   return `${open}\n${items.map((item) => inner + item).join(',\n')}\n${indent}${close}`

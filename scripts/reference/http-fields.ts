@@ -19,10 +19,14 @@ export interface Schema {
 export interface Field {
   readonly name: string
   readonly type: string
+  readonly qualifiers: readonly Qualifier[]
   readonly description: string
   readonly isArray: boolean
   readonly children: readonly Field[]
 }
+
+/** Says whether a field has a value. Fields that differ only in this have the same meaning. */
+type Qualifier = 'nullable' | 'optional' | 'required'
 
 type Use = 'request' | 'response'
 
@@ -32,8 +36,8 @@ const inheritedFieldsMin = 5
 /** A field that this many tables have is described among the common fields. */
 const commonFieldUsesMin = 3
 
-/** A route that repeats at least this many descriptions of an earlier route refers to that route for them. */
-const repeatedFieldsMin = 2
+/** A route whose descriptions repeat at least this much of an earlier route refers to that route for them. */
+const repeatedCharactersMin = 60
 
 /** Reads schemas. An object that several places use gets its own section, and any other is shown where it is used. */
 export class Schemas {
@@ -56,7 +60,8 @@ export class Schemas {
 
   fieldsOf(schema: Schema, use: Use): readonly Field[] {
     const { properties = {}, required = [] } = this.#resolve(schema)
-    const [ifRequired, ifOptional] = use === 'request' ? [', required', ''] : ['', ', optional']
+    const ifRequired: readonly Qualifier[] = use === 'request' ? ['required'] : []
+    const ifOptional: readonly Qualifier[] = use === 'request' ? [] : ['optional']
     return Object.entries(properties).map(([name, property]) => {
       const presence = required.includes(name) ? ifRequired : ifOptional
       const field = this.field(name, use === 'request' ? withoutNull(property) : property, presence)
@@ -76,33 +81,35 @@ export class Schemas {
       const base = { $ref: `/${name}` }
       const names = Object.keys(this.#resolve(base).properties ?? {})
       if (!names.every((field) => field in properties)) continue
-      const inherited = new Set(this.fieldsOf(base, use).map(keyOf))
-      const own = fields.filter((field) => !inherited.has(keyOf(field)))
+      const inherited = new Set(this.fieldsOf(base, use).map((field) => JSON.stringify(field)))
+      const own = fields.filter((field) => !inherited.has(JSON.stringify(field)))
       if (fields.length - own.length >= inheritedFieldsMin) return { base: this.linkTo(base), own }
     }
     return { own: fields }
   }
 
-  field(name: string, schema: Schema, presence: string): Field {
+  field(name: string, schema: Schema, presence: readonly Qualifier[]): Field {
     const { minimum, maximum = Number.MAX_SAFE_INTEGER } = schema
     const range = minimum === undefined || maximum === Number.MAX_SAFE_INTEGER ? '' : `From ${minimum} to ${maximum}.`
     const byDefault = schema.default === undefined ? '' : `Default: ${code(JSON.stringify(schema.default))}.`
+    const types = this.#typesOf(schema)
     return {
       name,
-      type: this.#typeOf(schema) + presence,
+      type: types.filter((type) => type !== 'null').join(' or '),
+      qualifiers: types.includes('null') ? ['nullable', ...presence] : presence,
       description: [sentence(schema.description), range, byDefault].filter(Boolean).join(' '),
       isArray: schema.items !== undefined,
       children: [],
     }
   }
 
-  #typeOf(schema: Schema): string {
+  #typesOf(schema: Schema): readonly string[] {
     const link = this.linkTo(schema)
-    if (link !== undefined) return link
+    if (link !== undefined) return [link]
     const { type = 'any', enum: values, anyOf, items } = this.#resolve(schema)
-    if (values !== undefined) return values.map((value) => code(JSON.stringify(value))).join(' or ')
-    if (anyOf !== undefined) return anyOf.map((one) => this.#typeOf(one)).join(' or ')
-    return items === undefined ? [type].flat().join(' or ') : `array of ${this.#typeOf(items)}`
+    if (values !== undefined) return values.map((value) => (value === null ? 'null' : code(JSON.stringify(value))))
+    if (anyOf !== undefined) return anyOf.flatMap((one) => this.#typesOf(one))
+    return items === undefined ? [type].flat() : [`array of ${this.#typesOf(items).join(' or ')}`]
   }
 
   #resolve(schema: Schema): Schema {
@@ -110,9 +117,9 @@ export class Schemas {
   }
 }
 
-/** The fields of one part of a route's exchange, such as its body. */
+/** The fields of one part of a route's exchange, such as its body, or of a named object. */
 export interface RouteFields {
-  /** A link to the route. */
+  /** A link to the route or object. */
   readonly link: string
   readonly fields: readonly Field[]
 }
@@ -126,7 +133,7 @@ export class SharedFields {
   readonly #routes: readonly RouteFields[]
   readonly #common: readonly Field[]
 
-  /** `noun` names one of the fields, such as `query parameter`. `routes` are in the order of the page. */
+  /** `noun` names one of the fields, such as `query parameter`. A route refers only to those before it in `routes`. */
   constructor(noun: string, routes: readonly RouteFields[]) {
     this.#noun = noun
     this.#routes = routes
@@ -137,7 +144,8 @@ export class SharedFields {
 
   formatCommon(): string {
     const sorted = this.#common.toSorted((a, b) => (a.name < b.name ? -1 : 1))
-    return blocks(`### ${this.#title}`, fieldTable(this.#noun, sorted))
+    const unqualified = sorted.map((field) => ({ ...field, qualifiers: [] }))
+    return blocks(`### ${this.#title}`, rowTable(this.#noun, flatten(unqualified)))
   }
 
   /** Formats a table of the route's own fields, followed by the names of the others. */
@@ -148,7 +156,7 @@ export class SharedFields {
     const isShared = (field: Field): boolean => isCommon(field) || isRepeated(field)
     const rows = flatten(route.fields, isShared)
     const formatNames = (label: string, isListed: (field: Field) => boolean): string => {
-      const names = rows.filter(({ field }) => isListed(field)).map(({ path }) => code(path))
+      const names = rows.filter(({ field }) => isListed(field)).map(formatName)
       return names.length === 0 ? '' : `${label}: ${names.join(', ')}.`
     }
     const own = rows.filter(({ field }) => !isShared(field))
@@ -168,7 +176,7 @@ export class SharedFields {
     const isRepeated = isAmong(this.#uncommonFieldsOf(route))
     return earlier
       .map((other) => ({ link: other.link, fields: this.#uncommonFieldsOf(other).filter(isRepeated) }))
-      .filter(({ fields }) => countDescriptions(fields) >= repeatedFieldsMin)
+      .filter(({ fields }) => lengthOfDescriptions(fields) >= repeatedCharactersMin)
       .toSorted((a, b) => b.fields.length - a.fields.length)[0]
   }
 
@@ -184,10 +192,6 @@ export class SharedFields {
   }
 }
 
-export function fieldTable(noun: string, fields: readonly Field[]): string {
-  return rowTable(noun, flatten(fields))
-}
-
 interface Row {
   /** The name, after those of the enclosing fields. */
   readonly path: string
@@ -197,8 +201,16 @@ interface Row {
 function rowTable(noun: string, rows: readonly Row[]): string {
   return table(
     [noun.charAt(0).toUpperCase() + noun.slice(1), 'Type', 'Description'],
-    rows.map(({ path, field }) => [code(path), field.type, field.description]),
+    rows.map(({ path, field }) => [code(path), formatType(field), field.description]),
   )
+}
+
+function formatType({ type, qualifiers }: Field): string {
+  return type + qualifiers.map((qualifier) => (qualifier === 'nullable' ? ' or null' : `, ${qualifier}`)).join('')
+}
+
+function formatName({ path, field: { qualifiers } }: Row): string {
+  return qualifiers.length === 0 ? code(path) : `${code(path)} (${qualifiers.join(', ')})`
 }
 
 /** Lists the fields and their descendants, but not those of a field that `isOpaque` selects. */
@@ -210,18 +222,21 @@ function flatten(fields: readonly Field[], isOpaque?: (field: Field) => boolean,
   })
 }
 
-/** For each name, its most frequent meaning, if enough tables have that. */
+/** For each name that enough tables have with one meaning, the meaning that would be repeated most. */
 function frequentFields(fields: readonly Field[]): readonly Field[] {
   const all = flatten(fields).map(({ field }) => field)
   const uses = new Map<string, number>()
   for (const key of all.map(keyOf)) uses.set(key, (uses.get(key) ?? 0) + 1)
   const usesOf = (field: Field): number => uses.get(keyOf(field)) ?? 0
-  const frequent = all.filter((field) => usesOf(field) >= commonFieldUsesMin).toSorted((a, b) => usesOf(a) - usesOf(b))
+  const weightOf = (field: Field): number => usesOf(field) * keyOf(field).length
+  const frequent = all
+    .filter((field) => usesOf(field) >= commonFieldUsesMin)
+    .toSorted((a, b) => weightOf(a) - weightOf(b))
   return [...new Map(frequent.map((field) => [field.name, field])).values()]
 }
 
-function countDescriptions(fields: readonly Field[]): number {
-  return new Set(fields.map(({ description }) => description).filter(Boolean)).size
+function lengthOfDescriptions(fields: readonly Field[]): number {
+  return [...new Set(fields.map(({ description }) => description))].join('').length
 }
 
 function isAmong(fields: readonly Field[]): (field: Field) => boolean {
@@ -229,8 +244,9 @@ function isAmong(fields: readonly Field[]): (field: Field) => boolean {
   return (field) => keys.has(keyOf(field))
 }
 
+/** Fields with the same key have the same meaning. */
 function keyOf(field: Field): string {
-  return JSON.stringify(field)
+  return JSON.stringify({ ...field, qualifiers: [] })
 }
 
 /** The conventions say once that every optional field of a request may be null. */

@@ -26,8 +26,9 @@ t.test('the HTTP API and metrics pages match running nodes', async (t) => {
     '| `holders` | array of [Holder](#holder) |',
     '| `digest` | object or null |',
     '| `locks[].lock` | string, required |',
-    '[Common body fields](#common-body-fields): `locks[].token`.',
-    '| `token` | integer, required |',
+    '[Common body fields](#common-body-fields): `locks[].token` (required).',
+    '| `token` | integer |',
+    '`session` (nullable)',
     'Like [Waiter](#waiter), except for the following fields.',
     'As in [`POST /v1/locks/{lock}/acquire`](#post-v1lockslockacquire): `session`, `ttlMs`, `waitMs`',
     '423 `lock_held`',
@@ -65,7 +66,7 @@ t.test('the CLI and configuration pages match the flags', async (t) => {
     '## holdfast tls cert',
     '| `--endpoints <list>` |',
     '| `--ttl <duration>` |',
-    'These flags work as in [`holdfast run`](#holdfast-run): `--ttl <duration>`',
+    'As in [`holdfast run`](#holdfast-run): `--ttl <duration>`',
     'HOLDFAST_TOKEN',
   ])
   checkPage(t, pages, 'configuration.md', ['| `--peer-ca` | `HOLDFAST_PEER_CA` |'])
