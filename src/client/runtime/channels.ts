@@ -1,5 +1,5 @@
 // The events that the client publishes on `node:diagnostics_channel`, for tracers and metrics. The names of the channels
-// and the fields of their messages are public (docs/reference/instrumentation.md). Without a subscriber, each function
+// and the fields of their messages are public (docs/guides/instrumentation.md). Without a subscriber, each function
 // here costs one check.
 import { channel, tracingChannel } from 'node:diagnostics_channel'
 import type { TracingChannel } from 'node:diagnostics_channel'

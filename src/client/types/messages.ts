@@ -1,4 +1,4 @@
-// The messages that the client publishes on its diagnostics channels (docs/reference/instrumentation.md).
+// The messages that the client publishes on its diagnostics channels (docs/guides/instrumentation.md).
 import type { Mode } from '../../base/enums.ts'
 import type { HoldfastError } from './errors.ts'
 import type { HeldRun } from './status.ts'

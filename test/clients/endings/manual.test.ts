@@ -4,7 +4,7 @@ import { sectionOf } from '../../support/docs/pages.ts'
 import { cells, clients, columns, rows } from './table.ts'
 
 t.test("the manual's table of endings is that of the tests", async (t) => {
-  const [table = ''] = sectionOf('docs/reference/closing.md', 'Endings').match(/^(\|.*\n)+/m) ?? []
+  const [table = ''] = sectionOf('docs/reference/clients.md', 'Endings').match(/^(\|.*\n)+/m) ?? []
   const lines = table.match(/^\| (?!-).*/gm) ?? []
   const printed = lines.map((line) => line.slice('| '.length, -' |'.length).split(' | '))
   const header = ['Ending', 'Clients', ...columns.map(({ title }) => title), 'The error is printed']

@@ -1,4 +1,4 @@
-// The table of endings: what happens to running work in each way that a program can end. docs/reference/closing.md
+// The table of endings: what happens to running work in each way that a program can end. docs/reference/clients.md
 // states the same table, and explains its results.
 
 export const clients = ['Node.js', 'Python', 'asyncio', 'Go', 'Java'] as const
