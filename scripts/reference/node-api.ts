@@ -13,11 +13,19 @@ const introductions = {
 
 const kindOrder: readonly Declaration['kind'][] = ['Class', 'Function', 'Constant', 'Interface', 'Type']
 
+/** The introduction explains these types and type parameters once, because many signatures have them. */
+const commonTypes = ['CallOptions', 'UntypedMetadata']
+const commonTypeParameter = /^@typeParam (Metadata|Value) /
+
+/** A longer list of inherited members is left to the type that documents them. */
+const inheritedNamesMax = 4
+
 /** The anchor of each declaration, by name. */
 type Anchors = ReadonlyMap<string, string>
 
 export function nodeApiPage(declarations: Declarations): string {
   const all = libraries.flatMap((library) => declarations.of(library))
+  const printedTypes = new Set(all.flatMap(typesUsedBy))
   const anchors = new Map(all.map((declaration) => [declaration.name, anchorOf(headingOf(declaration))]))
   const sections = libraries.map((library) => {
     const sorted = declarations
@@ -27,7 +35,7 @@ export function nodeApiPage(declarations: Declarations): string {
       const names = sorted.filter((one) => one.isExported && one.kind === kind).map(({ name }) => linkTo(name, anchors))
       return names.length === 0 ? [] : `- **${kind}${kind === 'Class' ? 'es' : 's'}:** ${names.join(', ')}`
     })
-    const unexported = sorted.filter(({ isExported }) => !isExported)
+    const unexported = sorted.filter(({ name, isExported }) => !isExported && printedTypes.has(name))
     return blocks(
       `## holdfast/${library}`,
       introductions[library],
@@ -41,49 +49,67 @@ export function nodeApiPage(declarations: Declarations): string {
     'Node.js API reference',
     'the type declarations and doc comments in src',
     `Every export of ${libraries.map((name) => `[\`holdfast/${name}\`](#holdfast${name})`).join(', ')}. Durations are in
-milliseconds. A method that takes both work and options accepts them in either order. [Errors](errors.md) explains the error codes.`,
+milliseconds. A method that takes both work and options accepts them in either order. [Errors](errors.md) explains the error codes, and
+[Client behavior](clients.md) has the rules that all clients share.`,
+    `Most methods take ${linkTo('CallOptions', anchors)}. The type parameter \`Value\` describes a leader's value, and \`Metadata\` describes the holders'
+metadata, by default as ${linkTo('UntypedMetadata', anchors)}. Neither is validated at run time.`,
     sections,
   )
 }
 
+/** The names in the printed signatures of a declaration and its members, except its own. */
+function typesUsedBy({ name, signatures, members }: Declaration): readonly string[] {
+  const printed = [...signatures, ...members.flatMap(overloadsOf)]
+  return printed.flatMap(({ text }) => text.split(/\W+/)).filter((word) => word !== name)
+}
+
 function formatDeclaration(declaration: Declaration, all: readonly Declaration[], anchors: Anchors): string {
   const { name, signatures, members } = declaration
-  const methods = members.filter(({ isMethod }) => isMethod)
+  // The signature of a class already says that it is `AsyncDisposable`.
+  const methods = members.filter((member) => member.isMethod && member.name !== '[Symbol.asyncDispose]')
   const sources = sourcesOf(declaration, all)
   const sourceList = [...sources].map(([from, names]) => `- From ${linkTo(from, anchors)}: ${names}`)
-  // A signature such as `interface Pause` says no more than the heading, and errors.md has the lists of codes.
+  // errors.md has the lists of codes.
   const isCodeList = name.endsWith('ErrorCode')
-  const telling = signatures.map((one) => (isCodeList || one.text === `interface ${name}` ? { ...one, text: '' } : one))
+  const telling = signatures.map((one) => ({ ...one, text: isCodeList ? '' : tellingPartOf(one.text, anchors) }))
   const methodIndex = methods.map((method) => `[${code(method.name)}](#${anchorOf(methodHeading(name, method))})`)
   return blocks(
     `### ${headingOf(declaration)}`,
     formatSignatures(telling, [name, ...sources.keys()], anchors),
     isCodeList ? 'This is a union of the strings that [Errors](errors.md) lists.' : '',
 
-    table(
-      ['Property', 'Type', 'Description'],
-      members.filter(({ isMethod }) => !isMethod).map((member) => propertyRow(member, anchors)),
-    ),
+    propertyTable(members, anchors),
     sourceList.join('\n'),
     methods.length > 8 ? `Methods: ${methodIndex.join(', ')}` : '',
     methods.map((method) =>
-      blocks(
-        `#### ${methodHeading(name, method)}`,
-        formatSignatures(method.signatures.filter(hasWorkFirst), [name], anchors),
-      ),
+      blocks(`#### ${methodHeading(name, method)}`, formatSignatures(overloadsOf(method), [name], anchors)),
     ),
   )
 }
 
+/**
+ * Omits what an interface's heading and its list of inherited members already say: its name without type parameters, and
+ * the bases that this page documents.
+ */
+function tellingPartOf(signature: string, anchors: Anchors): string {
+  const [, head, bases = ''] = /^(interface \w+(?:<.*?>)?)(?: extends (.*))?$/s.exec(signature) ?? []
+  if (head === undefined || (bases !== '' && namesIn(bases, anchors).length === 0)) return signature
+  if (bases.includes('Partial<')) return signature
+  return head.includes('<') ? head : ''
+}
+
 /** The inherited members as text, by the type that documents them. */
 function sourcesOf(declaration: Declaration, all: readonly Declaration[]): ReadonlyMap<string, string> {
-  const { inherited, signatures } = declaration
+  const { inherited, members } = declaration
   const sources = [...new Set(inherited.map(({ from }) => from))]
-  const named = signatures.flatMap(({ text }) => text.split(/\W+/)).filter((name) => name !== declaration.name)
-  const base = all.find(
-    (one) => named.includes(one.name) && keyOf([...one.members, ...one.inherited]) === keyOf(inherited),
-  )
-  if (base !== undefined && sources.length > 1) return new Map([[base.name, 'every member']])
+  const wanted = namesOf(inherited)
+  const candidates = all.filter(({ name }) => sources.includes(name))
+  const base = candidates.find((one) => wanted.isSubsetOf(namesOf([...one.members, ...one.inherited])))
+  if (base !== undefined && wanted.size > inheritedNamesMax) {
+    const omitted = namesOf([...base.members, ...base.inherited]).difference(namesOf([...members, ...inherited]))
+    const exceptions = omitted.size === 0 ? '' : ` except ${[...omitted].map(code).join(', ')}`
+    if (omitted.size < wanted.size) return new Map([[base.name, `every member${exceptions}`]])
+  }
   return new Map(
     sources.map((source) => {
       const names = inherited.filter(({ from }) => from === source).map(({ name }) => code(name))
@@ -92,11 +118,8 @@ function sourcesOf(declaration: Declaration, all: readonly Declaration[]): Reado
   )
 }
 
-function keyOf(members: readonly { readonly name: string }[]): string {
-  return members
-    .map(({ name }) => name)
-    .toSorted()
-    .join()
+function namesOf(members: readonly { readonly name: string }[]): ReadonlySet<string> {
+  return new Set(members.map(({ name }) => name))
 }
 
 /**
@@ -110,10 +133,21 @@ function formatSignatures(signatures: readonly Signature[], linked: readonly str
     if (previous !== undefined && comment === '') previous.texts.push(formatCode(text))
     else groups.push({ texts: [formatCode(text)], comment })
   }
-  const types = namesIn(signatures.map(({ text }) => text).join('\n'), anchors).filter((name) => !linked.includes(name))
+  const named = namesIn(signatures.map(({ text }) => text).join('\n'), anchors)
+  const types = named.filter((name) => !linked.includes(name) && !commonTypes.includes(name))
   return blocks(
     groups.flatMap(({ texts, comment }) => [codeBlock('ts', [...new Set(texts)].join('\n')), formatComment(comment)]),
     types.length === 0 ? '' : `See ${types.map((name) => linkTo(name, anchors)).join(', ')}.`,
+  )
+}
+
+/** The table has no column of descriptions if that would be empty. */
+function propertyTable(members: readonly Member[], anchors: Anchors): string {
+  const rows = members.filter(({ isMethod }) => !isMethod).map((member) => propertyRow(member, anchors))
+  const width = rows.some(([, , description]) => description !== '') ? 3 : 2
+  return table(
+    ['Property', 'Type', 'Description'].slice(0, width),
+    rows.map((row) => row.slice(0, width)),
   )
 }
 
@@ -135,6 +169,16 @@ function propertyRow({ name, signatures: [signature] }: Member, anchors: Anchors
   ]
 }
 
+function overloadsOf({ signatures }: Member): readonly Signature[] {
+  return signatures.filter((one) => hasWorkFirst(one) && !repeatsGenericOverload(one, signatures))
+}
+
+/** Whether an overload differs from a generic one only in its missing type arguments. */
+function repeatsGenericOverload({ text, comment }: Signature, overloads: readonly Signature[]): boolean {
+  const withoutTypeArguments = (signature: string): string => signature.replaceAll(/<(Metadata|Value)\b[^>]*>/g, '')
+  return comment === '' && overloads.some((other) => other.text !== text && withoutTypeArguments(other.text) === text)
+}
+
 /** The introduction says once that the options may also precede the work. */
 function hasWorkFirst({ text }: Signature): boolean {
   return !/\boptions: .*, work: /.test(text)
@@ -143,12 +187,14 @@ function hasWorkFirst({ text }: Signature): boolean {
 /** Converts a doc comment, whose text is Markdown, and its tags. */
 function formatComment(comment: string): string {
   const [text = '', ...tags] = `\n${comment}`.replaceAll(/\{@link (.*?)\}/g, '`$1`').split(/^(?=@\w+)/m)
-  const formatted = tags.map((tag) => {
-    const [, name = '', rest = ''] = /^@(\w+)\s*(.*)$/s.exec(tag.trim()) ?? []
-    if (name === 'example') return codeBlock('ts', rest)
-    if (name === 'param' || name === 'typeParam') return prose(rest).replace(/^(\w+) /, '`$1`: ')
-    return `**${name.charAt(0).toUpperCase()}${name.slice(1)}:** ${prose(rest)}`
-  })
+  const formatted = tags
+    .filter((tag) => !commonTypeParameter.test(tag))
+    .map((tag) => {
+      const [, name = '', rest = ''] = /^@(\w+)\s*(.*)$/s.exec(tag.trim()) ?? []
+      if (name === 'example') return codeBlock('ts', rest)
+      if (name === 'param' || name === 'typeParam') return prose(rest).replace(/^(\w+) /, '`$1`: ')
+      return `**${name.charAt(0).toUpperCase()}${name.slice(1)}:** ${prose(rest)}`
+    })
   return blocks(prose(text.trim()), formatted)
 }
 
