@@ -181,14 +181,17 @@ def in_order(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def on_connect(monkeypatch: pytest.MonkeyPatch) -> Callable[[Callable[[int], None]], list[int]]:
     """A function that has `action(port)` called before each new connection. It returns the growing list of ports."""
+    # A handshake outlasts its call and its client, so that of an earlier test may still be about to connect.
+    threads_of_earlier_tests = set(threading.enumerate()) - {threading.current_thread()}
 
     def register(action: Callable[[int], None]) -> list[int]:
         ports: list[int] = []
         original = socket.socket.connect
 
         def connect(self: socket.socket, address: tuple[str, int]) -> None:
-            ports.append(address[1])
-            action(address[1])
+            if threading.current_thread() not in threads_of_earlier_tests:
+                ports.append(address[1])
+                action(address[1])
             original(self, address)
 
         monkeypatch.setattr(socket.socket, "connect", connect)
