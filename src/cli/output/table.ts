@@ -12,12 +12,15 @@ export function printable(text: string): string {
 }
 
 const withoutWidth = /\p{Mn}|\p{Me}|\p{Cf}/u
+const onlyAscii = /^[ -~]*$/
 
 /**
  * Returns the approximate width of the text in terminal columns. The package string-width also knows emoji sequences, but
  * would add 45 ms to the start of every command.
  */
 export function widthOf(text: string): number {
+  // Without this shortcut, measuring the cells takes a third of the time of showing 10,000 holders.
+  if (onlyAscii.test(text)) return text.length
   let width = 0
   for (const character of text) {
     if (!withoutWidth.test(character)) width += eastAsianWidth(character.codePointAt(0) ?? 0)
