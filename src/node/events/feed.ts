@@ -20,10 +20,19 @@ const progressAfterMs = 2000
 const tooSlowAfterMs = 10_000
 /**
  * Locks take priority, so event delivery gets a tenth of the time. The burst is enough to notify a thousand listeners of
- * a new leader without a pause. A step that overruns by more than `debtMaxMs` was probably interrupted by the garbage
- * collector or another process.
+ * a new leader without a pause. Time that goes unused is saved for listeners that need the current state, and is enough
+ * to send 10,000 locks without a pause. Calls run between the slices. A step that overruns by more than `debtMaxMs` was
+ * probably interrupted by the garbage collector or another process.
  */
-const deliveryPace: Pace = { share: 0.1, sliceMs: 1, stepsMax: Infinity, burstMs: 20, debtMaxMs: 5 }
+const deliveryPace: Pace = {
+  share: 0.1,
+  sliceMs: 1,
+  sliceMaxMs: 5,
+  stepsMax: Infinity,
+  burstMs: 20,
+  savingsMaxMs: 100,
+  debtMaxMs: 5,
+}
 
 /** The output stream of one listener. */
 export interface EventSink {
@@ -159,11 +168,14 @@ export class EventFeed {
   #serve(listener: Listener, round: Round): void {
     const { sink, reader, topic } = listener
     if (sink.isFull) return sink.whenDrained(() => this.#wake(listener))
+    const { host } = this.#deps
+    const wasSynced = reader.isSynced
+    listener.sentAt = host.now()
     const page = reader.nextPage((after) => this.#readShared(round, topic, after))
-    listener.sentAt = this.#deps.host.now()
     if (reader.isPast(topic.lastIndex)) topic.idle.add(listener)
     else this.#due.add(listener)
     sink.send(page)
+    if (!wasSynced) this.#pacer.payFromSavings(host.now() - listener.sentAt)
   }
 
   #readShared({ cache, until }: Round, topic: Topic<Listener>, after: Cursor): HistoryPage {

@@ -42,6 +42,11 @@ export class EventReader {
     return this.#state === null && this.#cursor !== beforeAll ? this.#cursor : null
   }
 
+  /** Whether the listener has caught up since it connected or was last reset. */
+  get isSynced(): boolean {
+    return this.#isSynced
+  }
+
   /** Whether the listener has been sent all events up to the entry at `index`. */
   isPast(index: number): boolean {
     return this.#isSynced && this.#cursor.index > index

@@ -13,6 +13,10 @@ export interface Pace {
   readonly stepsMax: number
   /** How much credit can accrue while there is no work. The default is `sliceMs`. */
   readonly burstMs?: number
+  /** How much credit beyond `burstMs` is saved for `payFromSavings`. The default is none. */
+  readonly savingsMaxMs?: number
+  /** A slice ends after this time even if credit remains. The next one follows without a pause. The default is no limit. */
+  readonly sliceMaxMs?: number
   /** The longest overrun of a slice that later pauses make up for. The default is no limit. */
   readonly debtMaxMs?: number
 }
@@ -32,6 +36,7 @@ export class Pacer {
   #timedMs = 0
   #creditMs = 0
   #creditedAt = -Infinity
+  #savingsMs = 0
   #isScheduled = false
 
   constructor(host: Scheduler, pace: Pace) {
@@ -73,6 +78,13 @@ export class Pacer {
     this.#timedMs = 0
   }
 
+  /** Charges time that the current step has taken to the savings, as far as they last, instead of to the credit. */
+  payFromSavings(spentMs: number): void {
+    const paidMs = Math.min(spentMs, this.#savingsMs)
+    this.#savingsMs -= paidMs
+    this.#creditMs += paidMs
+  }
+
   /** Finishes all queued tasks now. */
   flush(): void {
     while (this.#tasks.size > 0) this.#runSlice(Infinity)
@@ -87,14 +99,21 @@ export class Pacer {
   }
 
   readonly #resume = (): void => {
-    const { share, sliceMs, burstMs = sliceMs, debtMaxMs = Infinity } = this.#pace
+    const { sliceMaxMs = Infinity, debtMaxMs = Infinity } = this.#pace
     const start = this.#host.now()
-    const until = start + Math.min(burstMs, this.#creditMs + (start - this.#creditedAt) * share)
-    const end = this.#runSlice(until) ?? start
-    this.#creditMs = Math.max(-debtMaxMs, until - end)
-    this.#creditedAt = start
+    this.#accrue(start)
+    const end = this.#runSlice(start + Math.min(this.#creditMs, sliceMaxMs)) ?? start
+    this.#creditMs = Math.max(-debtMaxMs, this.#creditMs - (end - start))
     this.#isScheduled = false
     if (this.#tasks.size > 0) this.#schedule(end)
+  }
+
+  #accrue(now: number): void {
+    const { share, sliceMs, burstMs = sliceMs, savingsMaxMs = 0 } = this.#pace
+    const accruedMs = this.#creditMs + (now - this.#creditedAt) * share
+    this.#creditMs = Math.min(burstMs, accruedMs)
+    this.#savingsMs = Math.min(savingsMaxMs, this.#savingsMs + accruedMs - this.#creditMs)
+    this.#creditedAt = now
   }
 
   /** Returns the time after the last step, or null if there was no task. */

@@ -4,6 +4,7 @@ import type { Page } from '../../../../src/node/events/page.ts'
 import { eventsOf } from '../../lockfsm/mirror.ts'
 import { lockNamed } from '../../lockfsm/table.ts'
 import { anyWorld, World } from '../../lockfsm/world.ts'
+import { sampleTurns } from '../sample-turns.ts'
 import { TestListener, FeedHarness } from './feed-harness.ts'
 import { runCount } from '../../../support/run-count.ts'
 
@@ -163,6 +164,29 @@ t.test('many listeners share their pages, and use a tenth of the time regardless
   host.pass(1000)
   t.equal(new Set(listeners.flatMap(({ pages }) => pages)).size, listeners[0]?.pages.length)
   t.ok(listeners.every((listener) => listener.takeEvents().length === 600))
+})
+
+t.test('the current state is sent in short slices from saved time, and then at a tenth of the time', async (t) => {
+  const harness = new FeedHarness()
+  const { host } = harness
+  holdAll(harness, ['a'])
+  const pageMs = 1
+  let pages = 0
+  class SlowListener extends TestListener {
+    override send(page: Page): void {
+      host.time += pageMs
+      pages += 1
+      super.send(page)
+    }
+  }
+  const subscription = { selection: { prefix: '' }, after: null, withState: true }
+  for (let count = 0; count < 500; count++) harness.feed.listen(subscription, new SlowListener())
+  const began = host.time
+  const pagesByTurn = sampleTurns(host, () => pages)
+  t.ok(pages >= 100 && pages < 140, 'the savings and the burst are spent without a pause')
+  t.equal(Math.max(...pagesByTurn.map((count, turn) => count - (pagesByTurn[turn - 1] ?? 0))), 5)
+  host.pass(1000)
+  t.ok(pages * pageMs <= 120 + (host.time - began) * 0.1 + pageMs)
 })
 
 t.test(

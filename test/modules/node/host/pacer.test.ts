@@ -37,6 +37,16 @@ t.test('pauses limit the work to its share of the time', async (t) => {
   t.same(startsOf({ ...pace, share: 1 }, [1, 1, 1, 100, 1]), [0, 1, 2, 3, 103])
 })
 
+t.test('a burst yields after sliceMaxMs, and pauses only when its credit is spent', async (t) => {
+  const pace = { share: 0.25, sliceMs: 2, stepsMax: Infinity, burstMs: 6, sliceMaxMs: 2 }
+  const host = new ManualHost()
+  new Pacer(host, pace).add(() => ++host.time < 100)
+  t.same(
+    sampleTurns(host, () => host.time),
+    [0, 2, 4, 6],
+  )
+})
+
 t.test('a step that overruns its slice lengthens the next pause, up to debtMaxMs', async (t) => {
   const pace = { share: 0.25, sliceMs: 2, stepsMax: Infinity }
   t.same(startsOf(pace, [20, 1]), [0, 80])
