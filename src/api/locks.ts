@@ -1,7 +1,7 @@
 // Schemas for the operations on locks and on the requests for them.
 import type { Static } from 'typebox'
 import { lockKinds, modes, endedByValues } from '../base/enums.ts'
-import { locksScannedMax } from '../lockfsm/views/queries.ts'
+import { allHoldersMax, locksScannedMax } from '../lockfsm/views/queries.ts'
 import {
   AppliedIndex,
   consistency,
@@ -54,6 +54,11 @@ export const LockQuery = Type.Object(pageFields, closed)
 export const LockSearchQuery = Type.Object(
   {
     ...LocksQuery.properties,
+    allHolders: Type.Optional(
+      oneOf(['true', 'false'], {
+        description: `List all holders of each lock that has at most ${allHoldersMax}, instead of the first ten. Nodes of release 2.0.0 reject this parameter.`,
+      }),
+    ),
     folders: Type.Optional(
       oneOf(['true', 'false'], {
         description:

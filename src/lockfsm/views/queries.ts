@@ -122,7 +122,7 @@ export type RequestView =
 
 export interface LockSummary extends WithheldFields {
   readonly lock: LockName
-  /** The first ten holders. */
+  /** The first ten holders, or all if the listing asks for them and there are at most `allHoldersMax`. */
   readonly holders: readonly HolderDetails[]
   readonly severalCount?: number
   readonly holderCount?: number
@@ -223,13 +223,14 @@ export interface TokenView {
   readonly holders: readonly HolderDetails[]
 }
 
-function summaryOf(state: LockState, lock: Lock): LockSummary {
+function summaryOf(state: LockState, lock: Lock, allHolders: boolean): LockSummary {
   const since = Math.min(
     lock.queue.at(0)?.since ?? Infinity,
     multiLockWaitsFor(state, lock)[0]?.request.since ?? Infinity,
   )
   const waited = since === Infinity ? {} : { waitedMs: state.time - since }
-  const holders = holderDetails(state, lock)
+  const listsAll = allHolders && (lock.group?.grants.size ?? 0) <= allHoldersMax
+  const holders = holderDetails(state, lock, listsAll ? { max: allHoldersMax } : {})
   return {
     lock: lock.name,
     holders,
@@ -427,11 +428,20 @@ function isCandidate(state: LockState, request: Request | null): boolean {
 export const locksScannedMax = 20_000
 /** The most locks that one page skips because all their holders have ended. */
 const skippedMax = 4_000
+/** The most holders in one row of a listing. With the largest metadata, they take about as much as a page may. */
+export const allHoldersMax = 200
+/** A page of a listing ends once it has this many holders. Even without metadata, few more would fit into a response. */
+const holdersPerPageMax = 4_000
 
 interface Page {
   readonly prefix: string
   readonly after: LockName | null
   readonly limit: number
+}
+
+interface LockSearch extends Page {
+  readonly only?: LockKind | undefined
+  readonly allHolders?: boolean
 }
 
 /** A range of lock records. `next` is the name after which the listing continues, or null at the end. */
@@ -457,7 +467,7 @@ export function lockRange(state: LockState, { prefix, after, limit }: Page): Loc
  */
 export function listLocks(
   state: LockState,
-  { only, ...page }: Page & { readonly only?: LockKind | undefined },
+  { only, allHolders = false, ...page }: LockSearch,
   rangeOf = (searched: Page): LockRange => lockRange(state, searched),
 ): { locks: readonly LockSummary[]; next: LockName | null } {
   // Only during a backlog can a lock have a record although all its holders have ended.
@@ -467,14 +477,17 @@ export function listLocks(
     limit: only === undefined ? page.limit + (isBehind ? skippedMax : 0) : locksScannedMax,
   })
   const locks: LockSummary[] = []
+  let holders = 0
   let scanned = 0
   for (const lock of range.rows) {
     if (only !== undefined && !isOfKind[only](state, lock)) continue
-    const summary = summaryOf(state, lock)
+    const summary = summaryOf(state, lock, allHolders)
     const isGranted = summary.holders.length > 0 || summary.unclaimedCount !== undefined
     if (isGranted || summary.waitedMs !== undefined) {
-      if (locks.length >= page.limit) return { locks, next: locks.at(-1)?.lock ?? page.after }
+      const isFull = locks.length >= page.limit || holders >= holdersPerPageMax
+      if (isFull) return { locks, next: locks.at(-1)?.lock ?? page.after }
       locks.push(summary)
+      holders += summary.holders.length
     }
     if (isBehind) scanned += lock.group?.grants.size ?? 0
     if (scanned > holdersScannedPerRead / 2) return { locks, next: lock.name }

@@ -79,9 +79,9 @@ export const holdersScannedPerRead = 250_000
 export function holderDetails(
   state: LockState,
   lock: Lock,
-  { scannedMax = holdersScannedPerRead } = {},
+  { max = holdersReportedMax, scannedMax = holdersScannedPerRead } = {},
 ): readonly HolderDetails[] {
-  return shownHolders(state, lock, holdersReportedMax, scannedMax).map((grant) => grantDetails(state, grant))
+  return shownHolders(state, lock, max, scannedMax).map((grant) => grantDetails(state, grant))
 }
 
 export function grantDetails(state: LockState, grant: Request): HolderDetails {

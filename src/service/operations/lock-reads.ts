@@ -74,7 +74,7 @@ export const listLocks = operation({
   responses: { ok: api.LocksView },
   isLong: true,
   view: (call) => {
-    const page = { ...pageOf(call.query), only: call.query.only }
+    const page = { ...pageOf(call.query), only: call.query.only, allHolders: call.query.allHolders === 'true' }
     return (state) => {
       const rangeOf = (searched: PageRequest) =>
         readablePage(call.auth.permissions, searched, {

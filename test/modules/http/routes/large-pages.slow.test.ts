@@ -3,6 +3,7 @@ import t from 'tap'
 import { LockClient } from '../../../../src/client/index.ts'
 import {
   acquire,
+  ask,
   get,
   isProblem,
   lockPath,
@@ -52,6 +53,21 @@ t.test('locks, also in folders and through the client', async (t) => {
   for (const name of folders.flatMap((folder) => namesOf(folder, 2))) await acquire(app, name, { ttlMs })
   const grouped = await readAll('/v1/locks?prefix=big/&folders=true&', { locks: 'lock', folders: 'prefix' })
   t.same([grouped.rows.map(String).sort(), grouped.isPaged], [[...names, ...folders].sort(), true])
+})
+
+t.test('locks with all their holders, with and without metadata', async (t) => {
+  const session = await openSession(app, { ttlMs })
+  for (const [prefix, count, fields] of [
+    ['heavy/', 2, { metadata }],
+    ['light/', 22, {}],
+  ] as const) {
+    const names = namesOf(prefix, count)
+    for (const name of names)
+      await Promise.all(Array.from({ length: 200 }, () => acquire(app, name, { mode: 'shared', session, ...fields })))
+    const { rows, isPaged } = await readAll(`/v1/locks?prefix=${prefix}&allHolders=true&`, { locks: 'holders' })
+    t.same([rows.map((holders) => Object(holders).length), isPaged], [names.map(() => 200), true])
+  }
+  await ask(app, { method: 'DELETE', url: `/v1/sessions/${session}` })
 })
 
 t.test('a page of a thousand ordinary locks is complete', async (t) => {
