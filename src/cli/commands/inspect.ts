@@ -154,12 +154,13 @@ async function ls(cluster: Cluster, prefix: string, flags: LsFlags): Promise<voi
   const { owner, limit } = flags
   // With a filter, a small limit must not make the pages small, because most of their locks may not match.
   const filter = { ...(prefix !== '' && { prefix }), ...(owner !== undefined && { limit: 1000 }) }
+  // The table shows only the first holder of each lock, and how many there are.
+  const allHolders = cluster.output.isJson || owner !== undefined ? true : undefined
   const found = await readPages(limit, async (page) => {
     const { locks, cursor } = await readOrSuggestStale(flags, (consistency) =>
-      cluster.operations.locks({ consistency, ...page, ...filter }),
+      cluster.operations.locks({ consistency, allHolders, ...page, ...filter }),
     )
-    // The table shows only the first holder of each lock, and how many there are.
-    const rows = cluster.output.isJson || owner !== undefined ? await withAllHolders(cluster, locks, flags) : locks
+    const rows = allHolders ? await withAllHolders(cluster, locks, flags) : locks
     const items = rows.filter(
       ({ holders }) => owner === undefined || holders.some((one) => ownerText(one, '').includes(owner)),
     )

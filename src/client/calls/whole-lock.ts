@@ -5,7 +5,8 @@ export type LockPageQuery = Partial<{ readonly cursor: string; readonly limit: n
 
 export type WholeLock = Omit<LockStatus, 'cursor'>
 
-const pageMax = 1000
+/** The most entries that a node returns for one request. */
+export const pageMax = 1000
 
 export async function readWholeLock(readPage: (query: LockPageQuery) => Promise<LockStatus>): Promise<WholeLock> {
   let lock = await readPage({ limit: pageMax })

@@ -42,6 +42,30 @@ t.test('inspect() and listLocks() return every holder of a large group', async (
   )
 })
 
+t.test('listLocks() needs a further request only for a lock whose holders the node does not list', async (t) => {
+  const world = await startWorld(t)
+  const session = await world.client.session()
+  const counts = { a: 11, b: 200, c: 201 }
+  for (const [name, length] of Object.entries(counts))
+    await Promise.all(Array.from({ length }, () => session.acquire(name, { mode: 'shared' })))
+  const list = async (): Promise<readonly string[]> => {
+    const sentBefore = world.sent.length
+    const locks = await Array.fromAsync(world.client.listLocks())
+    t.same(Object.fromEntries(locks.map(({ lock, holders }) => [lock, holders.length])), counts)
+    return world.sent.slice(sentBefore)
+  }
+  const listing = 'GET /v1/locks?prefix=&limit=1000'
+  const readOf = (lock: string): string => `GET /v1/locks/${lock}?limit=1000`
+  t.same(await list(), [`${listing}&allHolders=true`, readOf('c')])
+
+  world.intercept(async (request, go) => {
+    if (!request.path.includes('allHolders')) return go()
+    const body = { type: 'urn:holdfast:error:invalid_request', code: 'invalid_request', detail: 'unknown parameter' }
+    return { ...(await go()), status: 400, body }
+  })
+  t.same(await list(), [`${listing}&allHolders=true`, listing, ...['a', 'b', 'c'].map(readOf)], 'as in release 2.0.0')
+})
+
 t.test('the holder of an exclusive lock stays listed while the later pages have only waiters', async (t) => {
   const lock = await read({ holders: [1], queue: [2], cursor: 'a' }, { holders: [], queue: [3], cursor: null })
   t.same(lock, { holders: [1], queue: [2, 3] })
