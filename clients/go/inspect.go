@@ -166,14 +166,24 @@ func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[LockSummary,
 	}
 }
 
+// A listPage has the first or the next locks of a listing.
+type listPage struct {
+	Locks  []lockPage
+	Cursor string // "" on the last page
+}
+
+func listRequest(path string) *request {
+	return &request{method: http.MethodGet, path: path, matches: func(r *response) bool { return r.Locks != nil }}
+}
+
 func (c *Client) list(ctx context.Context, prefix string, yield func(LockSummary) bool) error {
-	type listPage struct {
-		Locks  []lockPage
-		Cursor string
-	}
 	first := "/v1/locks?limit=" + pageMax + "&prefix=" + queryEscape(prefix)
 	for path := first; ; {
-		page, err := read[listPage](ctx, c, &request{method: http.MethodGet, path: path, matches: func(r *response) bool { return r.Locks != nil }})
+		page, err := read[listPage](ctx, c, listRequest(path+"&allHolders=true"))
+		if asAPIError(err).Code == "invalid_request" {
+			// A node of release 2.0.0 does not know the parameter.
+			page, err = read[listPage](ctx, c, listRequest(path))
+		}
 		if err != nil {
 			return err
 		}

@@ -89,3 +89,26 @@ func TestListFollowsTheCursorAndCompletesTheHolders(t *testing.T) {
 		wantEqual(t, "results", fmt.Sprintf("%q", results), `["one[1] []" "many[2 3] []" "[] []invalid_request"]`)
 	})
 }
+
+func TestListAsksForAllHoldersUnlessTheNodeRejectsThat(t *testing.T) {
+	for isRejected, wantRequests := range map[bool]int{false: 1, true: 2} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			f.change(func(s *fakeState) {
+				s.fault = func(r fakeRequest) (int, object, bool) {
+					if isRejected && r.url.Query().Has("allHolders") {
+						return http.StatusBadRequest, problem("invalid_request", ""), true
+					}
+					return http.StatusOK, object{"locks": []object{{"lock": "many", "holders": entries(1, 2), "holderCount": 2}}}, true
+				}
+			})
+			var results []string
+			for lock, err := range f.client(Config{}, "a").List(t.Context(), "") {
+				wantErr(t, err, nil)
+				results = append(results, lock.Name+describeLists(lock.Holders, nil))
+			}
+			wantEqual(t, "results", fmt.Sprintf("%q", results), `["many[1 2] []"]`)
+			wantEqual(t, "first query", f.received("locks")[0].url.Query().Get("allHolders"), "true")
+			wantEqual(t, "requests", len(f.received("locks")), wantRequests)
+		})
+	}
+}
