@@ -105,3 +105,22 @@ def test_the_first_read_has_a_limit_so_that_a_node_without_pages_rejects_it(serv
     node = serve(lambda request: request.reject(400, "invalid_request") if "limit=" in request.path else None)
     with holdfast.Client(node.url) as client, pytest.raises(holdfast.HoldfastError, match="invalid_request"):
         client.inspect("a")
+
+
+@pytest.mark.usefixtures("no_background_calls")
+@pytest.mark.parametrize(("is_rejected", "asked"), [(False, [True]), (True, [True, False])])
+def test_a_listing_asks_for_all_holders_unless_the_node_rejects_that(serve, is_rejected, asked):
+    paths = []
+    row = {"lock": "a", "holders": [entry(1), entry(2)], "holderCount": 2, "queueLength": 0}
+
+    def respond(request):
+        paths.append(request.path)
+        if is_rejected and "allHolders" in request.path:
+            request.reject(400, "invalid_request")
+        else:
+            request.respond(200, json.dumps({"locks": [row], "cursor": None}).encode())
+
+    with holdfast.Client(serve(respond).url) as client:
+        [lock] = client.list_locks()
+    assert [holder.token for holder in lock.holders] == [1, 2]
+    assert ["allHolders=true" in path for path in paths] == asked

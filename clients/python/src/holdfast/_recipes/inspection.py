@@ -7,6 +7,7 @@ from typing import Any
 
 from .._base.json_object import Json
 from .._calls.request import Request
+from .._errors import HoldfastError
 from .._settings.names import lock_path
 
 type Reader = Callable[[Request], Json]
@@ -94,11 +95,22 @@ def lock_pages(prefix: str, read: Reader) -> Iterator[list[LockSummary]]:
         raise TypeError(f"prefix must be a string, not {prefix!r}")
     query: Json = {"prefix": prefix, "limit": _PAGE_SIZE} if prefix else {"limit": _PAGE_SIZE}
     while True:
-        page = read(Request("GET", "/v1/locks" + _encode(query)))
+        page = _read_listing(query, read)
         yield [_summary(row, read) for row in page["locks"]]
         if page["cursor"] is None:
             return
         query["cursor"] = page["cursor"]
+
+
+def _read_listing(query: Json, read: Reader) -> Json:
+    path = "/v1/locks" + _encode(query)
+    try:
+        return read(Request("GET", path + "&allHolders=true"))
+    except HoldfastError as error:
+        if error.code != "invalid_request":
+            raise
+    # A node of release 2.0.0 does not know the parameter.
+    return read(Request("GET", path))
 
 
 def _pages_of_lock(name: str, read: Reader) -> Iterator[Json]:
