@@ -2,6 +2,7 @@ package holdfast.internal;
 
 import static java.util.Objects.requireNonNull;
 
+import holdfast.HoldfastException;
 import holdfast.LockDetails;
 import holdfast.LockSummary;
 import holdfast.LockSummary.Contender;
@@ -89,7 +90,7 @@ final class LockReader {
         "/v1/locks?limit=" + PAGE_MAX + "&prefix=" + Names.encode(requireNonNull(prefix));
     List<LockSummary> locks = new ArrayList<>();
     for (String path = first; ; ) {
-      Json page = source.get(Request.get(path).expecting(body -> body.has("locks")));
+      Json page = readListing(path);
       for (Json row : page.objects("locks")) {
         String name = row.text("lock");
         locks.add(
@@ -102,6 +103,22 @@ final class LockReader {
       }
       path = first + "&cursor=" + Names.encode(page.text("cursor"));
     }
+  }
+
+  private Json readListing(String path) throws InterruptedException {
+    try {
+      return source.get(listing(path + "&allHolders=true"));
+    } catch (HoldfastException error) {
+      if (!error.code().equals("invalid_request")) {
+        throw error;
+      }
+      // A node of release 2.0.0 does not know the parameter.
+      return source.get(listing(path));
+    }
+  }
+
+  private static Request listing(String path) {
+    return Request.get(path).expecting(body -> body.has("locks"));
   }
 
   private static boolean lacksHolders(Json page) {

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import holdfast.HeldLock;
+import holdfast.HoldfastException;
 import holdfast.LockDetails;
 import holdfast.LockSummary;
 import holdfast.LockSummary.Contender;
@@ -124,6 +125,23 @@ class InspectionTest extends NodeFixture {
     LockDetails lock =
         readerOf("{holders: [{sequence: 1}], holderCount: 50, cursor: null}").inspect(name);
     assertEquals(List.of(1L), sequences(lock.holders()));
+  }
+
+  @Test
+  void listReadsLocksSeparatelyIfTheNodeCannotListAllHolders() throws Exception {
+    List<String> paths = new ArrayList<>();
+    var reader =
+        new LockReader(request -> {
+          paths.add(request.path);
+          return switch (paths.size()) {
+            case 1 -> throw new HoldfastException("invalid_request", "unknown parameter");
+            case 2 -> Json.parse("{locks: [{lock: 'a', holders: [], holderCount: 2}]}");
+            default -> Json.parse("{holders: [{sequence: 1}, {sequence: 2}]}");
+          };
+        });
+    assertEquals(List.of(1L, 2L), sequences(reader.list("a").getFirst().holders()));
+    String listing = "/v1/locks?limit=1000&prefix=a";
+    assertEquals(List.of(listing + "&allHolders=true", listing, "/v1/locks/a?limit=1000"), paths);
   }
 
   @Test
