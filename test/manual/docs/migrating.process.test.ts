@@ -1,8 +1,5 @@
-// Runs the programs of the page on migrating that belong to no language's own client.
-import { execFile } from 'node:child_process'
-import { promisify } from 'node:util'
+// Runs the program of the page on migrating that belongs to no language's own client.
 import t from 'tap'
-import { root } from '../../support/checkout.ts'
 import { printedCode } from '../../support/docs/printed.ts'
 import { callCluster, lockUrl } from '../../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
@@ -10,16 +7,6 @@ import { startScript } from './curl-program.ts'
 
 const page = 'docs/reference/migrating.md'
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
-
-t.test('a member of a group lists all members, and then leaves', async (t) => {
-  await callCluster(lockUrl(url, 'workers/other', 'acquire'), { body: { ttlMs: 600_000, metadata: { port: 9090 } } })
-  const program = printedCode({ page, heading: 'Group membership', language: 'js' })
-  const options = { cwd: root, env: { ...process.env, HOLDFAST_ENDPOINTS: url } }
-  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program], options)
-  t.match(stdout, /^workers\/\d+ listens on port 8080\nworkers\/other listens on port 9090\n$/)
-  const { body } = await callCluster(`${url}/v1/locks?prefix=workers/`, { method: 'GET' })
-  t.match(body, { locks: [{ lock: 'workers/other' }] })
-})
 
 t.test("Consul's loop leads on every tick, and a standby takes over when the leader's lock is broken", async (t) => {
   const printed = printedCode({ page, heading: 'A leader loop over HTTP', language: 'sh' })

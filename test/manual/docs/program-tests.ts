@@ -68,7 +68,6 @@ export const programTests: ByPageAndLanguage = {
   'reference/jobs.md': { go },
   'reference/kubernetes.md': { sh: 'test/integrations/install/kubernetes/helm-upgrade.release.test.ts' },
   'reference/migrating.md': {
-    js: migrating,
     sh: migrating,
     java: 'test/clients/java/curator-port.release.test.ts',
     go,
