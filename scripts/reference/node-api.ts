@@ -66,7 +66,10 @@ function typesUsedBy({ name, signatures, members }: Declaration): readonly strin
 function formatDeclaration(declaration: Declaration, all: readonly Declaration[], anchors: Anchors): string {
   const { name, signatures, members } = declaration
   // The signature of a class already says that it is `AsyncDisposable`.
-  const methods = members.filter((member) => member.isMethod && member.name !== '[Symbol.asyncDispose]')
+  const allMethods = members.filter((member) => member.isMethod && member.name !== '[Symbol.asyncDispose]')
+  // Methods without a comment share one block, because a heading would only repeat each name.
+  const bare = allMethods.filter((method) => method.signatures.every(({ comment }) => comment === ''))
+  const methods = allMethods.filter((method) => !bare.includes(method))
   const sources = sourcesOf(declaration, all)
   const sourceList = [...sources].map(([from, names]) => `- From ${linkTo(from, anchors)}: ${names}`)
   // errors.md has the lists of codes.
@@ -81,6 +84,7 @@ function formatDeclaration(declaration: Declaration, all: readonly Declaration[]
     propertyTable(members, anchors),
     sourceList.join('\n'),
     methods.length > 8 ? `Methods: ${methodIndex.join(', ')}` : '',
+    formatSignatures(bare.flatMap(overloadsOf), [name], anchors),
     methods.map((method) =>
       blocks(`#### ${methodHeading(name, method)}`, formatSignatures(overloadsOf(method), [name], anchors)),
     ),
