@@ -5,6 +5,7 @@ The conformance suite has the cases that every client must pass.
 
 import contextlib
 import gc
+import math
 import socket
 import threading
 
@@ -192,8 +193,7 @@ def test_the_last_addresses_stay_in_use_while_lookups_fail_or_hang_until_one_suc
 def test_a_lane_admits_32_calls_at_once_96_more_after_half_of_their_time_and_then_none(clock, monkeypatch):
     lane = Lane()
     cancellation = Cancellation()
-    monkeypatch.setattr(cancellation, "check", lambda: clock.advance(400))
-    monkeypatch.setattr("holdfast._calls.lanes.check_interval", lambda threads: 0)
+    monkeypatch.setattr(cancellation, "wait", lambda _event, _timeout: clock.advance(400))
     waits = []
     with contextlib.ExitStack() as calls, pytest.raises(holdfast.Unavailable, match=r"^unreachable"):
         for _ in range(1000):
@@ -203,3 +203,25 @@ def test_a_lane_admits_32_calls_at_once_96_more_after_half_of_their_time_and_the
     assert waits == [0] * 32 + [400] * 96
     with lane.entered(0, cancellation):
         pass
+
+
+def test_a_lane_wakes_its_calls_in_order_and_skips_a_canceled_one(monkeypatch):
+    monkeypatch.setattr("holdfast._calls.lanes.waiting_check_interval", lambda threads: 600)
+    lane = Lane(1)
+    cancellations = [Cancellation() for _ in range(5)]
+    admitted = []
+
+    def call(number):
+        with lane.entered(math.inf, cancellations[number]):
+            admitted.append(number)
+
+    calls = []
+    with lane.entered(math.inf, Cancellation()):
+        for number, cancellation in enumerate(cancellations):
+            calls.append(in_thread(call, number))
+            until(lambda cancellation=cancellation: cancellation._waits)
+        cancellations[1].cancel()
+        assert isinstance(calls[1].exception(TIMEOUT), holdfast.ClientClosed)
+        assert admitted == []
+    calls[-1].result(TIMEOUT)
+    assert admitted == [0, 2, 3, 4]

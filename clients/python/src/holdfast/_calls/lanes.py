@@ -1,4 +1,4 @@
-"""Limits how many renewals, or releases, a client has in flight.
+"""Limits how many calls of one kind a client has in flight.
 
 Without a limit, every renewal that falls due during a leader election would open a connection, and thousands of TLS
 handshakes would then compete for the GIL.
@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Literal
 
 from .._base.cancellation import Cancellation
-from .._base.clock import check_interval, now
+from .._base.clock import now, waiting_check_interval
 from .._errors import Unavailable
 
 type LaneName = Literal["renew", "release"]
@@ -20,32 +20,57 @@ _CALLS_MAX = 32
 _LATE_CALLS_MAX = 96
 
 
+class _Ticket:
+    # Only a call that has to wait gets an event. It is set when the call has a slot, or is canceled.
+    woken: threading.Event | None = None
+
+
+class _Slots:
+    """A queue whose first calls have a slot. It has no mutex, because hundreds of threads would form a convoy at it."""
+
+    def __init__(self, count: int) -> None:
+        self._count = count
+        self._queue: list[_Ticket] = []
+
+    def wait(self, ticket: _Ticket, until: float, cancellation: Cancellation) -> bool:
+        """Returns False if the call has no slot at the time `until`. In either case, it must `leave` afterward."""
+        self._queue.append(ticket)
+        if len(self._queue) <= self._count:
+            return True
+        ticket.woken = threading.Event()
+        while ticket not in self._queue[: self._count]:
+            left = until - now()
+            if left <= 0:
+                return False
+            cancellation.wait(ticket.woken, min(left, waiting_check_interval(threads=len(self._queue) - self._count)))
+        return True
+
+    def leave(self, ticket: _Ticket) -> None:
+        # An interrupt may have come before the ticket was queued.
+        with contextlib.suppress(ValueError):
+            self._queue.remove(ticket)
+        # Several calls can leave at once, so more than one may have moved up.
+        for admitted in self._queue[: self._count]:
+            if admitted.woken is not None and not admitted.woken.is_set():
+                admitted.woken.set()
+
+
 class Lane:
-    def __init__(self) -> None:
-        self._slots = threading.Semaphore(_CALLS_MAX)
-        self._late_slots = threading.Semaphore(_LATE_CALLS_MAX)
-        self._waiting: set[object] = set()
+    """Admits calls in the order of their arrival."""
+
+    def __init__(self, calls_max: int = _CALLS_MAX) -> None:
+        self._slots = _Slots(calls_max)
+        self._late_slots = _Slots(_LATE_CALLS_MAX)
 
     @contextlib.contextmanager
     def entered(self, until: float, cancellation: Cancellation) -> Iterator[None]:
         """Waits for a slot. Raises Unavailable if there is none before the time `until`."""
         for slots, limit in (self._slots, (now() + until) / 2), (self._late_slots, until):
-            if slots.acquire(blocking=False) or self._wait(slots, limit, cancellation):
-                break
-        else:
-            raise Unavailable("unreachable", "no node completed the client's earlier calls in time")
-        try:
-            yield
-        finally:
-            slots.release()
-
-    def _wait(self, slots: threading.Semaphore, until: float, cancellation: Cancellation) -> bool:
-        self._waiting.add(waiter := object())
-        try:
-            while (left := until - now()) > 0:
-                cancellation.check()
-                if slots.acquire(timeout=min(left, check_interval(threads=len(self._waiting)))):
-                    return True
-            return False
-        finally:
-            self._waiting.discard(waiter)
+            ticket = _Ticket()
+            try:
+                if slots.wait(ticket, limit, cancellation):
+                    yield
+                    return
+            finally:
+                slots.leave(ticket)
+        raise Unavailable("unreachable", "no node completed the client's earlier calls in time")
