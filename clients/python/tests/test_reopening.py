@@ -6,6 +6,7 @@ import functools
 import logging
 import queue
 import threading
+from unittest import mock
 
 import pytest
 
@@ -14,6 +15,7 @@ from holdfast._leases.states import ProtocolState
 from holdfast._recipes import reopening, supervisor
 from support.holders import hold_in_thread
 from support.sessions import TTL, is_open, renew
+from support.stubs import stay_silent
 from support.waiting import TIMEOUT, in_thread, until, until_async
 
 pytestmark = pytest.mark.usefixtures("clock", "no_slowness_warnings", "delays")
@@ -98,6 +100,48 @@ def test_invalid_options_fail_without_a_call(serve, options, error):
     with holdfast.Client(node.url) as client, pytest.raises(error):
         client.run_in_session(print, **options)
     assert node.methods == []
+
+
+def test_only_eight_sessions_open_at_a_time(serve, url, gate, no_background_calls):
+    node = serve(lambda request: gate.wait() and request.forward(url))
+    with holdfast.Client(node.url, ttl=TTL) as client:
+        calls = [Call(client) for _ in range(12)]
+        until(lambda: len(client._process.transport.reopenings._slots._queue) == 12 and len(node.methods) >= 8)
+        assert len(node.methods) == 8
+        gate.set()
+        for call in calls:
+            call.next_session()
+        for call in calls:
+            call.finish()
+
+
+def test_closing_the_client_ends_the_calls_that_wait_for_their_turn_to_open(serve, no_background_calls):
+    with holdfast.Client(serve(stay_silent).url) as client:
+        calls = [Call(client) for _ in range(12)]
+        until(lambda: len(client._process.transport.reopenings._slots._queue) == 12)
+    assert [call.thread.result(TIMEOUT) for call in calls] == [None] * 12
+
+
+def test_members_that_wait_for_their_lock_keep_no_other_session_from_opening(client, operator, name):
+    operator.acquire(name)
+    for _ in range(12):
+        Call(client, member=name)
+    operator.wait_until_queued(name, 12)
+
+
+def test_an_ending_session_sleeps_until_its_work_returns(client, clock, name, monkeypatch):
+    monkeypatch.setattr("holdfast._leases.session_protocol.CLOCK_CHECK_INTERVAL", 600)
+    call = Call(client, member=name)
+    session = call.next_session()
+    cancellation = session._session.handover_calls
+    sleep = mock.Mock(wraps=cancellation.sleep)
+    monkeypatch.setattr(cancellation, "sleep", sleep)
+    clock.advance(TTL)
+    until(lambda: sleep.called)
+    call.end_work()
+    call.next_session()
+    assert sleep.call_args_list[0] == mock.call(600)
+    call.finish()
 
 
 def test_a_revoked_member_stops_its_session_and_keeps_the_locks_until_all_holders_have_returned(

@@ -29,6 +29,9 @@ from .routing import Router
 _RESPONSE_TIMEOUT = 2.0
 # A renewal that has failed for this long, or for a quarter of its time, ends the notice stream. Elections are shorter.
 _MAKE_ROOM_AFTER = 3.0
+# All sessions of `run_in_session` reopen together after an outage. Without a limit, their calls delay each other until
+# they time out, and their retries and handshakes then cost the new sessions their renewals.
+_REOPENINGS_MAX = 8
 
 
 class Transport:
@@ -41,6 +44,7 @@ class Transport:
         self._reachability = self.monitor.reachability
         self._probe_thread = BackgroundThread("holdfast probes")
         self._lanes = {lane: Lane() for lane in ("renew", "release")}
+        self.reopenings = Lane(_REOPENINGS_MAX)
 
     def call(self, request: Request, *, until: float, cancellation: Cancellation) -> Response:
         """Returns a successful response, raises a rejection, or raises Unavailable once the time `until` has passed."""

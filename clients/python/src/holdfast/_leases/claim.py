@@ -270,8 +270,9 @@ class Claim(Activity):
         return 0.0 if self.must_stop() else max(0.0, self.lease.stop_at - now())
 
     def next_check(self) -> float:
-        # A waiting caller relies on no lease, and is notified of every change. The main thread also handles signals.
-        if not self.grant and threading.get_ident() != threading.main_thread().ident:
+        # Such a caller relies on no lease, and is notified of every change. The main thread also handles signals.
+        is_only_waiting = not self.grant or self.protocol_state is ProtocolState.RETRYING_LOST
+        if is_only_waiting and threading.get_ident() != threading.main_thread().ident:
             return waiting_interval()
         if not self.needs_lease():
             return CLOCK_CHECK_INTERVAL

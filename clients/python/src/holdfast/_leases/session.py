@@ -173,6 +173,12 @@ class SessionClaim(Claim):
             if self.releases_manual_locks and member.is_manual():
                 self._dependents.discard(member)
         self._finish_if_idle()
+        self.wake_if_ending()
+
+    def wake_if_ending(self) -> None:
+        """Tells the session's thread that the work for which it waits may have ended."""
+        if self.protocol_state is ProtocolState.RELEASING_LOST:
+            self.handover_calls.wake()
 
     def close_with_locks(self) -> None:
         """Like `close`, but manual locks end with the session instead of keeping it open."""
@@ -353,6 +359,10 @@ class MemberClaim(Claim):
         if not self.is_inherited():
             super().ensure_finished(error)
             self.resume_if_left()
+
+    def _announce_leaving(self) -> None:
+        super()._announce_leaving()
+        self.session.wake_if_ending()
 
     def resume_if_left(self) -> None:
         """Gives a parked claim a thread again, once its caller has left."""

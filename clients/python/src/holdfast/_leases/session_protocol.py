@@ -3,9 +3,9 @@
 import contextlib
 import math
 import secrets
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
-from .._base.clock import backoff, now
+from .._base.clock import CLOCK_CHECK_INTERVAL, backoff, now
 from .._base.json_object import Json
 from .._calls.request import Request, Response
 from .._errors import HoldfastError, LockLost, ResponseTooLarge, SessionEnded, logger
@@ -16,7 +16,7 @@ from .renewal import LOST_WORK_WAIT, LeaseProtocol
 from .session import MemberClaim, SessionClaim
 from .states import ProtocolState
 
-WORK_CHECK_INTERVAL = 0.05
+_LEFTOVER_CHECK_INTERVAL = 0.05
 
 
 def opening_request(fields: Json) -> Request:
@@ -175,8 +175,13 @@ class SessionProtocol(LeaseProtocol):
             while member.may_be_working():
                 if session.handover_calls.is_canceled or now() >= until:
                     return False
-                session.handover_calls.sleep(WORK_CHECK_INTERVAL)
+                self._wait_for_members([member])
         return True
+
+    def _wait_for_members(self, members: Iterable[MemberClaim]) -> None:
+        """A caller wakes the session when it leaves, but the work that it has left in other threads does not."""
+        has_leftover = any(member.leftover.work or member.own_work.work for member in members)
+        self._session.handover_calls.sleep(_LEFTOVER_CHECK_INTERVAL if has_leftover else CLOCK_CHECK_INTERVAL)
 
     def _release_request(self) -> Request:
         return closing_request(self._session.id, self._session.cluster)

@@ -18,13 +18,7 @@ from .._base.json_object import Json
 from .._calls.transport import Transport
 from .._errors import ClientClosed, HoldfastError, LockLost, logger, printable
 from .._leases.session import MemberClaim, SessionClaim
-from .._leases.session_protocol import (
-    WORK_CHECK_INTERVAL,
-    MemberProtocol,
-    SessionProtocol,
-    member_protocol,
-    read_tokens,
-)
+from .._leases.session_protocol import MemberProtocol, SessionProtocol, member_protocol, read_tokens
 from .._leases.states import CallerState, ProtocolState
 from .._leases.tracking.idle_threads import IdleTimer
 from .inspection import read_request
@@ -276,6 +270,10 @@ class _WorkProtocol(MemberProtocol):
 
 
 class _ReopeningProtocol(SessionProtocol):
+    def _open(self) -> None:
+        with self._transport.reopenings.entered(math.inf, self._session.work_calls):
+            super()._open()
+
     def _outlast_lost_work(self, limit: float) -> bool:
         """The next work must not overlap with this one, so only threads that may be unrelated get a limit."""
         session = self._session
@@ -287,7 +285,7 @@ class _ReopeningProtocol(SessionProtocol):
             if now() >= warn_at:
                 warn_at = math.inf
                 logger.warning("work in %s has not stopped, and no new session opens until it has", session.subject)
-            session.handover_calls.sleep(WORK_CHECK_INTERVAL)
+            self._wait_for_members(session.activities())
         return super()._outlast_lost_work(min(limit, self._lease.ttl))
 
     def _is_work_busy(self, idle_timer: IdleTimer) -> bool:
