@@ -93,7 +93,9 @@ class Worker[ClaimT: WorkClaim](Activity):
         self._woken = threading.Event()
         # It protects changes of the list, and is taken before the mutex of any claim.
         self._mutex = threading.RLock()
+        # Other threads read it without the mutex, so it is only appended to or replaced. Some claims may have ended.
         self._claims: list[ClaimT] = []
+        self._prune_at = 0
 
     # The caller's side.
 
@@ -237,7 +239,11 @@ class Worker[ClaimT: WorkClaim](Activity):
 
     def _start_work(self, claim: ClaimT) -> None:
         with self._mutex:
-            self._claims = [*(each for each in self._claims if not each.has_work_ended()), claim]
+            # Pruning for each claim would take quadratic time during the start of many partitions.
+            if len(self._claims) >= self._prune_at:
+                self._claims = [each for each in self._claims if not each.has_work_ended()]
+                self._prune_at = 2 * len(self._claims)
+            self._claims.append(claim)
             claim.add_listener(lambda: self._on_change(claim))
             if self.is_stopping():
                 claim.close()
