@@ -77,6 +77,16 @@ def test_a_thread_that_waits_for_its_own_lock_is_warned(client, name, caplog):
     assert re.match(f"waits for lock '{name}', which it already holds: either the call is nested", warning)
 
 
+def test_the_warning_finds_a_lock_of_a_multi_lock_behind_a_failed_attempt(client, name, caplog):
+    with client.lock_all([f"{name}/first", name]):
+        with pytest.raises(holdfast.LockBusy), client.try_lock(name):
+            pass
+        assert "waits for lock" not in caplog.text
+        with pytest.raises(holdfast.LockBusy), client.lock(name, wait=0.01):
+            pass
+    assert "waits for lock" in caplog.text
+
+
 async def test_coroutines_that_contend_through_the_blocking_client_are_told_to_use_the_other(client, name, caplog):
     async def handle():
         with client.lock(name, wait=0.1):

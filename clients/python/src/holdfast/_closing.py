@@ -23,6 +23,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from ._base.block_stack import BlockStack
 from ._base.clock import CLOCK_CHECK_INTERVAL, now
 from ._base.waitable import Waitable
 from ._calls.listener import CATCH_UP_WAIT
@@ -45,17 +46,21 @@ _SHOW_FAILURE_AFTER = 1.0
 _NAMES_MAX = 5
 
 # The blocks in which the current code runs. The tasks that a block starts inherit them, and the block may await those.
-_enclosing_blocks: ContextVar[tuple[weakref.ref[Claim], ...]] = ContextVar("holdfast_blocks", default=())
+_enclosing_blocks: ContextVar[BlockStack[weakref.ref[Claim]]] = ContextVar("holdfast_blocks")
+_NO_BLOCKS: BlockStack[weakref.ref[Claim]] = BlockStack()
 
 
 def enter_block(claim: Claim) -> None:
-    """A block may end in another context, so ended blocks are dropped here and not at their end."""
-    _enclosing_blocks.set(tuple(map(weakref.ref, [*_open_blocks(), claim])))
+    _enclosing_blocks.set(_enclosing_blocks.get(_NO_BLOCKS).with_block(weakref.ref(claim), is_open=_is_open))
+
+
+def _is_open(block: weakref.ref[Claim]) -> bool:
+    claim = block()
+    return claim is not None and not claim.has_caller_left()
 
 
 def _open_blocks() -> list[Claim]:
-    claims = (reference() for reference in _enclosing_blocks.get())
-    return [claim for claim in claims if claim is not None and not claim.has_caller_left()]
+    return [claim for block in _enclosing_blocks.get(_NO_BLOCKS) if (claim := block()) and _is_open(block)]
 
 
 @dataclass(frozen=True)
@@ -107,7 +112,7 @@ class _BaseClosing:
         self._began_at = now()
         self._unshown_error = error
         self._is_inside_work = _is_inside_work(scope, caller)
-        callers = [caller, *(block.holder for block in _open_blocks())]
+        callers = {caller, *(block.holder for block in _open_blocks())}
         # The activities that may be unable to end before this call has returned.
         self._own = {each for each in scope.activities() if any(map(each.depends_on, callers))}
 

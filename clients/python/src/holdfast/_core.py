@@ -233,7 +233,7 @@ class BaseClient(BaseLocker):
         """Starts the claim for a block of the given thread or task."""
         process = self._process
         claim.holder = holder
-        if any(map(claim.waits_for_own, process.blocks_of(holder))):
+        if any(map(claim.waits_for_own, process.add_block(claim))):
             logger.warning(
                 "this thread or task waits for lock %r, which it already holds: either the call is nested, and locks "
                 "are not reentrant, or a concurrent request took the lock on the same thread. In a coroutine, use "

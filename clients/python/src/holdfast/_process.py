@@ -4,6 +4,7 @@ import os
 import socket
 import threading
 import weakref
+from collections.abc import MutableMapping
 
 from ._base.cancellation import Cancellation
 from ._base.thread_cache import ThreadCache
@@ -30,7 +31,8 @@ class Process(Waitable):
         self._mutex = threading.RLock()
         # An activity stays alive as long as its thread runs, and a cancellation as long as its call.
         self._activities: weakref.WeakSet[Activity] = weakref.WeakSet()
-        self._blocks_by_holder: weakref.WeakKeyDictionary[object, weakref.WeakSet[Claim]] = weakref.WeakKeyDictionary()
+        # The blocks by the identity of their thread or task, and by lock name. Their claims keep each entry alive.
+        self._blocks: MutableMapping[tuple[int, str], weakref.WeakSet[Claim]] = weakref.WeakValueDictionary()
         self._latest_schedulers: weakref.WeakValueDictionary[str, Scheduler] = weakref.WeakValueDictionary()
         self._cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
         # The claims that were open, or left to expire, at any step of closing.
@@ -49,12 +51,19 @@ class Process(Waitable):
         """Returns the names of the locks that closing has not released."""
         return held_locks(self._closed_claims.copy())
 
-    def blocks_of(self, holder: object) -> list[Claim]:
-        """Returns the claims of the open blocks of a thread or task."""
+    def add_block(self, claim: Claim) -> list[Claim]:
+        """Returns the other open blocks that its thread or task has for any of its locks."""
+        holder = claim.holder
         if holder is None:
             return []
+        others: list[Claim] = []
         with self._mutex:
-            return [claim for claim in self._blocks_by_holder.get(holder, ()) if claim.depends_on(holder)]
+            for name in claim.names:
+                blocks = self._blocks.setdefault((id(holder), name), weakref.WeakSet())
+                others.extend(other for other in blocks if other.depends_on(holder))
+                blocks.add(claim)
+                claim.block_sets.append(blocks)
+        return others
 
     def live_scheduler(self, job: str) -> Scheduler | None:
         """Returns the scheduler of the job that has not been told to stop."""
@@ -71,8 +80,6 @@ class Process(Waitable):
             if isinstance(activity, Scheduler):
                 self._add_scheduler(activity)
             self._activities.add(activity)
-            if isinstance(activity, Claim) and activity.holder is not None:
-                self._blocks_by_holder.setdefault(activity.holder, weakref.WeakSet()).add(activity)
         activity.start(self._threads)
 
     def new_cancellation(self) -> Cancellation:

@@ -16,6 +16,7 @@ import copy
 import math
 import sys
 import threading
+import weakref
 from abc import abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -117,6 +118,8 @@ class Claim(Activity):
         self.caller_state = CallerState.WAITING
         # The thread or task whose block holds the lock; None for a lock that is released manually.
         self.holder: object = None
+        # For each of its locks, the holder's blocks that have that lock. The client refers to these sets only weakly.
+        self.block_sets: list[weakref.WeakSet[Claim]] = []
         # The jobs and threads of an asyncio block, while it runs.
         self.block_work: BlockWork | None = None
         # Work that outlives the block. The release waits for it.
@@ -201,9 +204,7 @@ class Claim(Activity):
         super().start(threads)
 
     def waits_for_own(self, other: Claim) -> bool:
-        """Whether this conflicts with the claim of an enclosing block. Locks are not reentrant."""
-        if set(self.names).isdisjoint(other.names):
-            return False
+        """Whether this conflicts with an enclosing block that has one of its locks. Locks are not reentrant."""
         is_either_exclusive = any(each.fields.keys().isdisjoint({"mode", "limit"}) for each in (self, other))
         return self.wait > 0 and is_either_exclusive
 

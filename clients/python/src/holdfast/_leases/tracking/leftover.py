@@ -16,7 +16,7 @@ import math
 import threading
 import time
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from dataclasses import dataclass
 
 from ..._base.clock import now
@@ -69,7 +69,8 @@ class BlockWork:
         self._thread = threading.current_thread()
         self._users: weakref.WeakSet[Work] = weakref.WeakSet()
         self._serial = enter_block()
-        self._is_marked = True
+        # The marks of the context in which the block has ended.
+        self._final_marks: Container[int] = (self._serial,)
 
     def add_user(self) -> None:
         """Records that the caller relies on the lock, whichever task started it."""
@@ -77,20 +78,22 @@ class BlockWork:
             self._users.add(calling_work())
 
     def end(self) -> None:
-        # If one task enters a block for another, the work lacks the mark.
-        self._is_marked = leave_block(self._serial)
+        self._final_marks = leave_block(self._serial)
 
     def known_work(self) -> Leftover:
         """Selects the block's own work, and all work that has asked whether the lock is held."""
-        return Leftover(_select(lambda work, submission: work in self._users or self._is_own(work, submission)))
+        return Leftover(self._select(lambda work, submission: work in self._users or self._is_own(work, submission)))
 
     def possible_work(self) -> Leftover:
         """Selects the users, and all work that the block may have started or delegated."""
-        return Leftover(_select(self._may_be_own), _OPTION_ADVICE if self._delegates_work else "")
+        return Leftover(self._select(self._may_be_own), _OPTION_ADVICE if self._delegates_work else "")
 
     def own_work(self) -> Leftover:
         """Selects the work that certainly runs for the block."""
-        return Leftover(_select(self._is_own))
+        return Leftover(self._select(self._is_own))
+
+    def _select(self, counts: Callable[[Work, Submission | None], bool]) -> frozenset[Work]:
+        return frozenset(work for work, submission in unfinished_work(self._users).items() if counts(work, submission))
 
     def _may_be_own(self, work: Work, submission: Submission | None) -> bool:
         if work in self._users:
@@ -99,7 +102,8 @@ class BlockWork:
             return False
         if isinstance(work, threading.Thread) and work.daemon:
             return False
-        if self._delegates_work or not self._is_marked:
+        # If one task enters a block for another, the work lacks the mark.
+        if self._delegates_work or self._serial not in self._final_marks:
             return True
         return self._serial in submission.origin.blocks or not submission.origin.is_complete
 
@@ -109,7 +113,3 @@ class BlockWork:
             return is_from_block or work in self._users
         # A thread may never end: a library can start one on its first use, and a shared writer can check the lock.
         return is_from_block and work in self._users
-
-
-def _select(counts: Callable[[Work, Submission | None], bool]) -> frozenset[Work]:
-    return frozenset(work for work, submission in unfinished_work().items() if counts(work, submission))

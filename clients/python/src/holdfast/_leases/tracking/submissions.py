@@ -14,13 +14,14 @@ import os
 import sys
 import threading
 import weakref
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Collection, Iterator
 from concurrent.futures import Future
 from contextvars import Context, ContextVar
 from dataclasses import dataclass
 from types import BuiltinFunctionType, FunctionType, MethodType
 from typing import Any
 
+from ..._base.block_stack import BlockStack
 from ..._errors import logger
 
 
@@ -28,7 +29,7 @@ from ..._errors import logger
 class Origin:
     """The blocks inside which a context was created, by their serial numbers."""
 
-    blocks: frozenset[int]
+    blocks: BlockStack[int]
     # A context that began empty, as that of a new thread does, may also have been created inside any other block.
     is_complete: bool
 
@@ -100,7 +101,7 @@ class MultiprocessingJob(Job):
 
 type Work = Job | threading.Thread
 
-_UNKNOWN_ORIGIN = Origin(frozenset(), is_complete=False)
+_UNKNOWN_ORIGIN = Origin(BlockStack(), is_complete=False)
 _origin: ContextVar[Origin] = ContextVar("holdfast_origin")
 # The process in which this context's new threads are not recorded. A process pool can fork during a submission.
 _unrecorded_in: ContextVar[int | None] = ContextVar("holdfast_unrecorded_in", default=None)
@@ -112,6 +113,7 @@ _serials = itertools.count()
 _open_blocks: set[int] = set()
 _unfinished_jobs: dict[Job, Submission] = {}
 _started_threads: weakref.WeakKeyDictionary[threading.Thread, Submission] = weakref.WeakKeyDictionary()
+_non_daemon_threads: weakref.WeakSet[threading.Thread] = weakref.WeakSet()
 
 
 # Blocks mark their context, and the tasks that they create inherit the mark.
@@ -119,7 +121,7 @@ _started_threads: weakref.WeakKeyDictionary[threading.Thread, Submission] = weak
 
 def trace_context() -> None:
     """Records that the current context is outside all blocks, unless it is known to be inside one."""
-    _origin.set(_origin.get(Origin(frozenset(), is_complete=True)))
+    _origin.set(_origin.get(Origin(BlockStack(), is_complete=True)))
 
 
 trace_context()
@@ -130,15 +132,14 @@ def enter_block() -> int:
     block = next(_serials)
     _open_blocks.add(block)
     outer = _origin.get(_UNKNOWN_ORIGIN)
-    enclosing = [each for each in outer.blocks if each in _open_blocks]
-    _origin.set(Origin(frozenset([*enclosing, block]), outer.is_complete))
+    _origin.set(Origin(outer.blocks.with_block(block, is_open=_open_blocks.__contains__), outer.is_complete))
     return block
 
 
-def leave_block(block: int) -> bool:
-    """Returns whether the block has ended in a context that has its mark."""
+def leave_block(block: int) -> BlockStack[int]:
+    """Returns the marks of the context in which the block has ended."""
     _open_blocks.discard(block)
-    return block in _origin.get(_UNKNOWN_ORIGIN).blocks
+    return _origin.get(_UNKNOWN_ORIGIN).blocks
 
 
 # What has been recorded.
@@ -149,9 +150,15 @@ def calling_work() -> Work:
     return getattr(_this_thread, "job", None) or threading.current_thread()
 
 
-def unfinished_work() -> dict[Work, Submission | None]:
-    """Returns all unfinished jobs and threads. A thread whose start was not recorded has no submission."""
-    work: dict[Work, Submission | None] = {thread: _started_threads.get(thread) for thread in threading.enumerate()}
+def unfinished_work(users: Collection[Work]) -> dict[Work, Submission | None]:
+    """Returns the unfinished jobs, and the threads that a block with these users may wait for.
+
+    A daemon thread counts only as a user, so the end of a block need not look at the client's many threads. A thread
+    whose start was not recorded has no submission.
+    """
+    running = threading.enumerate() if _non_daemon_threads or users else []
+    threads = filter({*_non_daemon_threads, *users}.__contains__, running)
+    work: dict[Work, Submission | None] = {thread: _started_threads.get(thread) for thread in threads}
     work.update(_unfinished_jobs.copy().items())
     return work
 
@@ -253,6 +260,8 @@ def _recording_start(start: Callable[..., None]) -> Callable[..., None]:
     def start_recorded(thread: threading.Thread, /, *args: object, **kwargs: object) -> None:
         if _unrecorded_in.get() != os.getpid():
             _started_threads[thread] = _new_submission()
+            if not thread.daemon:
+                _non_daemon_threads.add(thread)
         start(thread, *args, **kwargs)
 
     return start_recorded
@@ -427,7 +436,7 @@ def _new_submission() -> Submission:
     # `run_in_executor` does not pass the context on, but whatever its job submits belongs to the same blocks.
     parent = _unfinished_jobs.get(_this_thread.job) if hasattr(_this_thread, "job") else None
     if parent is not None:
-        origin = Origin(origin.blocks | parent.origin.blocks, origin.is_complete)
+        origin = Origin(BlockStack.of({*origin.blocks, *parent.origin.blocks}), origin.is_complete)
     return Submission(next(_serials), origin)
 
 
