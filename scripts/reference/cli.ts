@@ -24,9 +24,10 @@ Everything after \`--\` is the command to run, with its arguments.`,
     '## Commands',
     [...groups].map(formatGroup).join('\n'),
     '## Common flags',
-    `Every command has these flags, unless its section says otherwise. Commands that contact the cluster read the access key and the CA certificate from
+    `Most commands have these flags. Commands that contact the cluster read the access key and the CA certificate from
 [environment variables](configuration.md#client-environment-variables).`,
     table(['Flag', 'Description'], common),
+    describeExceptions(common, commands),
     commands.map((command, index) => formatCommand(command, common, commands.slice(0, index))),
   )
 }
@@ -54,13 +55,13 @@ function formatCommand(command: Command, common: readonly Row[], earlier: readon
   const subcommands = subcommandsOf(command)
   const links = subcommands.length === 0 ? '' : `Commands: ${subcommands.map(linkTo).join(', ')}.`
   // The usage and the examples of a mere group of commands are those of its subcommands.
-  if (links !== '' && command.options.length === 0) return blocks(heading, description, links)
+  if (isMereGroup(command)) return blocks(heading, description, links)
   const exampleText = manPage
     .addedHelp(command)
     .examples.replace(/^\s*Examples?:\n/, '')
     .replaceAll(/^ {2}/gm, '')
-  // An example that is only the name of the command repeats the usage.
-  const exampleBlock = exampleText.trim() === pathOf(command) ? '' : codeBlock('text', exampleText)
+  // An example that has only a command and plain words repeats the usage.
+  const exampleBlock = /^[\w ]+(\b-\b[\w ]+)*$/.test(exampleText.trim()) ? '' : codeBlock('text', exampleText)
   const summary = [description, codeBlock('text', `${pathOf(command)} ${command.usage()}`)]
   const examplesPart = exampleBlock === '' ? [] : ['Examples:', exampleBlock]
   if (command.name() === 'serve')
@@ -76,7 +77,6 @@ function formatCommand(command: Command, common: readonly Row[], earlier: readon
     summary,
     table(['Argument or flag', 'Description'], [...parameters, ...options.filter((row) => !repeated.includes(row))]),
     source === undefined ? '' : `As in ${linkTo(source)}: ${flagsOf(repeated)}.`,
-    describeMissing(common, command),
     links,
     examplesPart,
     formatRemarks(command, earlier),
@@ -114,12 +114,21 @@ function repeatedOptions(
   return best ?? { repeated: [] }
 }
 
-/** Returns an empty string if the command has all common flags. */
-function describeMissing(common: readonly Row[], command: Command): string {
-  const present = common.filter((row) => optionsOf(command).some(isSameRow(row)))
-  if (present.length === common.length) return ''
-  if (present.length === 0) return 'It has none of the [common flags](#common-flags).'
-  return `Of the [common flags](#common-flags), it has only ${flagsOf(present)}.`
+/** Lists the commands that lack common flags, by the flags that they have. */
+function describeExceptions(common: readonly Row[], commands: readonly Command[]): readonly string[] {
+  const withFlags = commands.filter((command) => !isMereGroup(command))
+  const byFlags = Map.groupBy(withFlags, (command) =>
+    flagsOf(common.filter((row) => optionsOf(command).some(isSameRow(row)))),
+  )
+  byFlags.delete(flagsOf(common))
+  return [...byFlags].map(
+    ([flags, members]) =>
+      `These commands have ${flags === '' ? 'none of them' : `only ${flags}`}: ${members.map(linkTo).join(', ')}.`,
+  )
+}
+
+function isMereGroup(command: Command): boolean {
+  return subcommandsOf(command).length > 0 && command.options.length === 0
 }
 
 function flagsOf(rows: readonly Row[]): string {

@@ -115,10 +115,11 @@ const conventions = `## Conventions
   field is rejected with 400, so a misspelled \`waitMs\` cannot go unnoticed.
 - An optional field of a body may be \`null\`, which means that it is absent. The exception is \`token\`, because a revoke or
   break without one affects every holder.
+- In the tables, \`locks[].lock\` is the field \`lock\` of each object in the array \`locks\`.
 - Durations are integers in milliseconds, and their names end in \`Ms\`.
 - Fencing tokens are integers below 2^53. Every grant gets a higher one.
 - Percent-encode a lock name in a path, including \`/\` as \`%2F\`. A name has 1 to 512 bytes of UTF-8, without control
-  characters or byte order marks. Names are compared byte by byte, so the two Unicode forms of \`café\` are two locks.
+  characters or byte order marks, and is not \`.\` or \`..\`. Names are compared byte by byte, so the two Unicode forms of \`café\` are two locks.
 - A successful response has the status 200, unless its route lists others.
 - An error response is a [problem object](#problem) with a \`code\` from [Errors](errors.md). Each route lists only its own codes,
   and not these general ones: ${commonErrors.map(code).join(', ')}.

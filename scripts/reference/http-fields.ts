@@ -64,7 +64,7 @@ export class Schemas {
     const ifOptional: readonly Qualifier[] = use === 'request' ? [] : ['optional']
     return Object.entries(properties).map(([name, property]) => {
       const presence = required.includes(name) ? ifRequired : ifOptional
-      const field = this.field(name, use === 'request' ? withoutNull(property) : property, presence)
+      const field = this.field(name, use === 'request' ? withoutNull(property) : withoutRange(property), presence)
       const inner = property.items ?? property.anyOf?.[0] ?? property
       if (this.linkTo(inner) !== undefined) return field
       const { base, own } = this.splitByBase(inner, use)
@@ -97,7 +97,7 @@ export class Schemas {
       name,
       type: types.filter((type) => type !== 'null').join(' or '),
       qualifiers: types.includes('null') ? ['nullable', ...presence] : presence,
-      description: [sentence(schema.description), range, byDefault].filter(Boolean).join(' '),
+      description: [withoutNameRule(sentence(schema.description)), range, byDefault].filter(Boolean).join(' '),
       isArray: schema.items !== undefined,
       children: [],
     }
@@ -159,10 +159,10 @@ export class SharedFields {
       const names = rows.filter(({ field }) => isListed(field)).map(formatName)
       return names.length === 0 ? '' : `${label}: ${names.join(', ')}.`
     }
-    const own = rows.filter(({ field }) => !isShared(field))
+    const own = rows.filter(({ field }) => !isShared(field) && !isMereContainer(field))
     return blocks(
       rowTable(this.#noun, own),
-      source === undefined ? '' : formatNames(`As in ${source.link}`, isRepeated),
+      source === undefined ? '' : formatNames(`${capitalize(this.#noun)}s as in ${source.link}`, isRepeated),
       formatNames(`[${this.#title}](#${anchorOf(this.#title)})`, isCommon),
     )
   }
@@ -200,9 +200,13 @@ interface Row {
 
 function rowTable(noun: string, rows: readonly Row[]): string {
   return table(
-    [noun.charAt(0).toUpperCase() + noun.slice(1), 'Type', 'Description'],
+    [capitalize(noun), 'Type', 'Description'],
     rows.map(({ path, field }) => [code(path), formatType(field), field.description]),
   )
+}
+
+function capitalize(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1)
 }
 
 function formatType({ type, qualifiers }: Field): string {
@@ -211,6 +215,11 @@ function formatType({ type, qualifiers }: Field): string {
 
 function formatName({ path, field: { qualifiers } }: Row): string {
   return qualifiers.length === 0 ? code(path) : `${code(path)} (${qualifiers.join(', ')})`
+}
+
+/** Whether the paths of a field's children say everything about it, as `locks[].lock` does about `locks`. */
+function isMereContainer({ children, description, qualifiers }: Field): boolean {
+  return children.length > 0 && description === '' && qualifiers.length === 0
 }
 
 /** Lists the fields and their descendants, but not those of a field that `isOpaque` selects. */
@@ -252,4 +261,17 @@ function keyOf(field: Field): string {
 /** The conventions say once that every optional field of a request may be null. */
 function withoutNull(field: Schema): Schema {
   return typeof field.type === 'object' ? { ...field, type: field.type.filter((type) => type !== 'null') } : field
+}
+
+/** The ranges of a response's fields repeat those of the request. */
+function withoutRange(field: Schema): Schema {
+  return { ...field, maximum: Number.MAX_SAFE_INTEGER }
+}
+
+/** The conventions give the rule for names once. */
+function withoutNameRule(description: string): string {
+  return description.replace(
+    /(A \w+ has )?1 to 512 bytes of UTF-8 .*? and "\.\."/,
+    'The [rule for names](#conventions) applies',
+  )
 }

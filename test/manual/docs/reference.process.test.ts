@@ -30,7 +30,7 @@ t.test('the HTTP API and metrics pages match running nodes', async (t) => {
     '| `token` | integer |',
     '`session` (nullable)',
     'Like [Waiter](#waiter), except for the following fields.',
-    'As in [`POST /v1/locks/{lock}/acquire`](#post-v1lockslockacquire): `session`, `ttlMs`, `waitMs`',
+    'Body fields as in [`POST /v1/locks/{lock}/acquire`](#post-v1lockslockacquire): `session`, `ttlMs`, `waitMs`',
     '423 `lock_held`',
     'HTTP/1.1 423 Locked',
   ])
