@@ -40,6 +40,19 @@ function formatGroup(group: string): string {
 /** The sections of the help that the manual has on the pages which the introduction links to. */
 const sectionsElsewhere = /^(Signals|Exit codes, other than those of the command):\n( {2}.*\n?|\n)*/gm
 
+/** The commands whose full description repeats another page. They get their summary, and a link to that page. */
+const guides: Readonly<Record<string, string>> = {
+  'holdfast revoke': '[Revoke a lock](../guides/revoking.md#revoke-a-lock)',
+  'holdfast break': '[Break a lock](../guides/revoking.md#break-a-lock)',
+  'holdfast pause': '[Pausing](../guides/pausing.md)',
+  'holdfast can-stop': '[The can-stop check](nodes.md#the-can-stop-check)',
+  'holdfast members': '[Membership](../operations/membership.md)',
+  'holdfast replace-disk': '[Replace a disk](../operations/membership.md#replace-a-lost-or-damaged-disk)',
+  'holdfast finalize-upgrade': '[Finalize an upgrade](../operations/upgrading.md#finalize-an-upgrade)',
+  'holdfast recover': '[Recover from quorum loss](../operations/recovery.md)',
+  'holdfast quarantine': '[The quarantine](../operations/recovery.md#the-quarantine)',
+}
+
 /** The descriptions of arguments that the introduction gives for all commands. */
 const commonArguments =
   /^(Lock name|Job (\(lock\) )?name|Group name|Name of the partition group|Member ID|Command to run .*|The command and .*)\.$/
@@ -51,7 +64,7 @@ const isSameRow = (a: Row) => (b: Row) => a[0] === b[0] && a[1] === b[1]
 function formatCommand(command: Command, common: readonly Row[], earlier: readonly Command[]): string {
   const help = command.createHelp()
   const heading = `## ${pathOf(command)}`
-  const description = sentence(command.description() || command.summary())
+  const description = describeCommand(command)
   const subcommands = subcommandsOf(command)
   const links = subcommands.length === 0 ? '' : `Commands: ${subcommands.map(linkTo).join(', ')}.`
   // The usage and the examples of a mere group of commands are those of its subcommands.
@@ -81,6 +94,12 @@ function formatCommand(command: Command, common: readonly Row[], earlier: readon
     examplesPart,
     formatRemarks(command, earlier),
   )
+}
+
+function describeCommand(command: Command): string {
+  const guide = guides[pathOf(command)]
+  if (guide === undefined) return sentence(command.description() || command.summary())
+  return `${sentence(command.summary())} See ${guide}.`
 }
 
 /** Formats the text at the end of the help. A last paragraph that an earlier command has too becomes a link. */
