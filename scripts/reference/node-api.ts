@@ -17,6 +17,14 @@ const kindOrder: readonly Declaration['kind'][] = ['Class', 'Function', 'Constan
 const commonTypes = ['CallOptions', 'UntypedMetadata']
 const commonTypeParameter = /^@typeParam (Metadata|Value) /
 
+/** The interfaces that describe an object of the HTTP API, whose reference explains their fields. */
+const httpObjects = new Map([
+  ['Holder', 'Holder'],
+  ['Pause', 'Pause'],
+  ['RunInfo', 'Run'],
+  ['Waiter', 'Waiter'],
+])
+
 /** A longer list of inherited members is left to the type that documents them. */
 const inheritedNamesMax = 4
 
@@ -70,6 +78,7 @@ function formatDeclaration(declaration: Declaration, all: readonly Declaration[]
   // Methods without a comment share one block, because a heading would only repeat each name.
   const bare = allMethods.filter((method) => method.signatures.every(({ comment }) => comment === ''))
   const methods = allMethods.filter((method) => !bare.includes(method))
+  const httpObject = httpObjects.get(name)
   const sources = sourcesOf(declaration, all)
   const sourceList = [...sources].map(([from, names]) => `- From ${linkTo(from, anchors)}: ${names}`)
   // errors.md has the lists of codes.
@@ -81,7 +90,7 @@ function formatDeclaration(declaration: Declaration, all: readonly Declaration[]
     formatSignatures(telling, [name, ...sources.keys()], anchors),
     isCodeList ? 'This is a union of the strings that [Errors](errors.md) lists.' : '',
 
-    propertyTable(members, anchors),
+    httpObject === undefined ? propertyTable(members, anchors) : formatHttpFields(httpObject, members),
     sourceList.join('\n'),
     methods.length > 8 ? `Methods: ${methodIndex.join(', ')}` : '',
     formatSignatures(bare.flatMap(overloadsOf), [name], anchors),
@@ -143,6 +152,11 @@ function formatSignatures(signatures: readonly Signature[], linked: readonly str
     groups.flatMap(({ texts, comment }) => [codeBlock('ts', [...new Set(texts)].join('\n')), formatComment(comment)]),
     types.length === 0 ? '' : `See ${types.map((name) => linkTo(name, anchors)).join(', ')}.`,
   )
+}
+
+function formatHttpFields(object: string, members: readonly Member[]): string {
+  const names = members.map(({ name }) => code(name)).join(', ')
+  return `It has these fields of the HTTP API's [${object}](http-api.md#${anchorOf(object)}): ${names}.`
 }
 
 /** The table has no column of descriptions if that would be empty. */

@@ -60,6 +60,18 @@ t.test('the Node.js API and errors pages match the declarations', async (t) => {
   ])
 })
 
+t.test('the HTTP API page explains each field that the Node.js API page leaves to it', async (t) => {
+  const read = (name: string): string => readFileSync(join(root, 'docs/reference', name), 'utf8')
+  const sections = read('http-api.md').split(/^### /m)
+  const lists = [...read('node-api.md').matchAll(/^It has these fields of the HTTP API's \[(\w+)\]\S+ (.*)\.$/gm)]
+  t.not(lists.length, 0)
+  for (const [, object = '', fields = ''] of lists) {
+    const section = sections.find((text) => text.startsWith(`${object}\n`)) ?? ''
+    const missing = fields.split(', ').filter((field) => !section.includes(field))
+    t.same(missing, [], object)
+  }
+})
+
 t.test('the CLI and configuration pages match the flags', async (t) => {
   const pages = pagesFromFlags()
   checkPage(t, pages, 'cli.md', [
