@@ -56,7 +56,7 @@ export const LockSearchQuery = Type.Object(
     ...LocksQuery.properties,
     allHolders: Type.Optional(
       oneOf(['true', 'false'], {
-        description: `List all holders of each lock that has at most ${allHoldersMax}, instead of the first ten. Nodes of release 2.0.0 reject this parameter.`,
+        description: `List all holders of each lock that has at most ${allHoldersMax}, instead of the first ten.`,
       }),
     ),
     folders: Type.Optional(
