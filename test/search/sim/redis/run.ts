@@ -157,7 +157,8 @@ interface FaultDeps {
 async function injectFaults({ cluster, profile, random, log, pass }: FaultDeps): Promise<void> {
   const pickNode = () => (random.chance(0.5) ? cluster.leader : null) ?? random.pick(cluster.nodes)
   const count = random.whole(1, profile.overlappingMax)
-  // The limit on a delayed command excludes the leader's stalls (DESIGN, "Lost releases"), so a pause overlaps with nothing.
+  // The limit on a delayed command excludes the leader's stalls (docs/reference/redis.md), so a pause
+  // overlaps with nothing.
   const kinds = Object.entries(faults).filter(
     ([name]) => profile.faults.includes(name) && (count === 1 || name !== 'pause'),
   )
