@@ -3,7 +3,7 @@
 import { execFileSync, spawn } from 'node:child_process'
 import type { ChildProcessByStdio } from 'node:child_process'
 import { cpSync, existsSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
+import { delimiter, join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
 import { pathToFileURL } from 'node:url'
 import { fromRoot } from '../../test/support/checkout.ts'
@@ -27,12 +27,15 @@ export type ProgramProcess = ChildProcessByStdio<Writable, Readable, null>
 export interface ProgramOptions {
   readonly build?: Build
   readonly variables?: Readonly<Record<string, string>>
+  /** Command-line options for `node`, `python3` or `java`. */
+  readonly runtimeFlags?: readonly string[]
 }
 
 const kazoo = 'kazoo==2.11.0'
 const sources = join(thisBuild.directory, 'bench/peers')
 export const cache = join(thisBuild.directory, 'node_modules/.cache/holdfast-bench')
 const kazooDirectory = join(cache, kazoo)
+const javaClasses = { driver: 'Driver', adapter: 'Adapter' }
 
 /** Python needs pip, and Java needs a JDK and Maven. */
 export function installProgram(program: Program, build: Build = thisBuild): void {
@@ -53,15 +56,18 @@ export function installProgram(program: Program, build: Build = thisBuild): void
       const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies'
       run('mvn', ['--batch-mode', '--quiet', '--file', join(sources, 'java'), goal, `-DoutputDirectory=${output}`])
       if (program.kind === 'driver') run(process.execPath, ['scripts/pack/java.mjs', output], build.directory)
+      // Without a source path, javac would also compile the client's jar of sources.
+      const paths = ['--class-path', join(output, '*'), '--source-path', join(sources, 'java'), '-d', output]
+      run('javac', [...paths, join(sources, `java/${javaClasses[program.kind]}.java`)])
     }
   }
 }
 
 export function startProgram(program: Program, args: readonly string[], options: ProgramOptions = {}): ProgramProcess {
-  const { build = thisBuild, variables } = options
+  const { build = thisBuild, variables, runtimeFlags = [] } = options
   const [command, ...words] = commandOf(program, build)
   const env = { ...process.env, ...variables, PYTHONPATH: pythonPathOf(build) }
-  return spawn(command, [...words, ...args], { env, stdio: ['pipe', 'pipe', 'inherit'] })
+  return spawn(command, [...runtimeFlags, ...words, ...args], { env, stdio: ['pipe', 'pipe', 'inherit'] })
 }
 
 export function pythonPathOf({ directory }: Build): string {
@@ -73,15 +79,16 @@ export function commandOf(program: Program, build: Build): readonly [string, ...
   switch (language) {
     case 'Node.js': {
       const library = pathToFileURL(compiledFile(build, 'client/index.js')).href
-      return [process.execPath, withoutTypes(fromRoot(`bench/peers/node/${kind}.ts`)), library]
+      const source = fromRoot(`bench/peers/node/${kind}.ts`)
+      return [process.execPath, kind === 'holder' ? withoutTypes(source) : source, library]
     }
     case 'Python':
       return ['python3', join(sources, `python/${kind}.py`)]
     case 'Go':
       return [join(outputOf(program, build), 'program')]
     case 'Java': {
-      const source = join(sources, kind === 'driver' ? 'java/Driver.java' : 'java/Adapter.java')
-      return ['java', '-cp', join(outputOf(program, build), '*'), source]
+      const output = outputOf(program, build)
+      return ['java', '--class-path', [output, join(output, '*')].join(delimiter), javaClasses[program.kind]]
     }
   }
 }
