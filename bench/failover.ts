@@ -8,7 +8,7 @@ import type { Node } from './cluster.ts'
 import { Connection } from './connection.ts'
 import { seconds } from './acquire-release.ts'
 import { measureHostLoss, prepareHostLoss } from './host-loss.ts'
-import { DriverProcess, holdfastLibraries, installDrivers } from './peers/driver-process.ts'
+import { DriverProcess, holdfastLibraries, installDrivers, withBuilds } from './peers/driver-process.ts'
 import type { Library } from './peers/driver-process.ts'
 import type { Collector } from './report.ts'
 import type { Settings } from './settings.ts'
@@ -26,7 +26,7 @@ let lastTrial = 0
 
 export async function measureFailover(settings: Settings, collector: Collector): Promise<void> {
   prepareHostLoss(settings)
-  installDrivers()
+  installDrivers(withBuilds(holdfastLibraries, [thisBuild]))
   const sample = async (load: string, measure: () => Promise<number>): Promise<void> => {
     if (!settings.isWanted(load)) return
     const result = await collector.sample(load, trialSeconds, async () => ({

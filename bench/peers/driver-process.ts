@@ -1,6 +1,8 @@
 // Runs callers of a library in a process of their own, whose source is in node/, python/, go/ or java/. The process gets
 // the library and the servers' addresses as arguments. It reads one load per line, and prints one result for each.
 import { createInterface } from 'node:readline'
+import { thisBuild } from '../builds.ts'
+import type { Build } from '../builds.ts'
 import { installProgram, startProgram } from './programs.ts'
 import type { Language, ProgramOptions, ProgramProcess } from './programs.ts'
 
@@ -11,6 +13,11 @@ export interface Library {
   readonly id: string
   /** Its name in the tables. */
   readonly label: string
+}
+
+/** A library, and the build that its driver is compiled with. The system of a Holdfast client is its build's name. */
+export interface BuiltLibrary extends Library {
+  readonly build: Build
 }
 
 export interface DriverLoad {
@@ -25,9 +32,17 @@ export interface DriverLoad {
   readonly locksPerCaller?: number
   /** Each caller completes at least one pair, even if this is 0. */
   readonly seconds: number
+  /** When the load starts, in milliseconds since the Unix epoch. By default it starts at once. */
+  readonly startAtMs?: number
+  /**
+   * If given, pairs are due at this rate and the callers take them in turn. Each pair is timed from when it was due.
+   * By default, a caller's next pair is due when its previous one ends.
+   */
+  readonly pairsPerSecond?: number
 }
 
 export interface DriverResult {
+  /** The time from the start of the load until its last pair ended. */
   readonly seconds: number
   readonly cpuMicros: number
   readonly latenciesMs: readonly number[]
@@ -52,11 +67,26 @@ export const nodeLibrary: Library = {
   id: 'holdfast',
   label: 'Node.js `LockClient`',
 }
+export const nodeLibraries: readonly Library[] = [
+  nodeLibrary,
+  { language: 'Node.js', system: 'ZooKeeper', id: 'zookeeper', label: 'Node.js `node-zookeeper-client`' },
+  { language: 'Node.js', system: 'etcd', id: 'etcd', label: 'Node.js `etcd3`' },
+]
 
-/** Installs the drivers of `libraries`. */
-export function installDrivers(): void {
-  installProgram({ kind: 'driver', language: 'Go' })
-  installProgram({ kind: 'driver', language: 'Python' })
+/** Returns each of Holdfast's clients once for every build, and the other libraries once. */
+export function withBuilds(all: readonly Library[], builds: readonly Build[]): readonly BuiltLibrary[] {
+  return all.flatMap((library) =>
+    library.system === thisBuild.name
+      ? builds.map((build) => ({ ...library, system: build.name, build }))
+      : [{ ...library, build: thisBuild }],
+  )
+}
+
+/** Installs each driver that these libraries need once. */
+export function installDrivers(used: readonly BuiltLibrary[]): void {
+  for (const [build, ofBuild] of Map.groupBy(used, (library) => library.build))
+    for (const language of new Set(ofBuild.map((library) => library.language)))
+      installProgram({ kind: 'driver', language }, build)
 }
 
 export class DriverProcess implements Disposable {

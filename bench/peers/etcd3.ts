@@ -14,9 +14,14 @@ interface Etcd3 {
   close(): void
 }
 
+/** Each address has the form `host:port`. */
+export function openEtcd3(addresses: readonly string[]): Etcd3 {
+  const { Etcd3 } = library<{ Etcd3: new (options: { hosts: string[] }) => Etcd3 }>('etcd3')
+  return new Etcd3({ hosts: addresses.map((address) => `http://${address}`) })
+}
+
 export function connectEtcd3({ clients, prefix }: Callers, { host, port }: Address): ClientGroup {
-  const { Etcd3 } = library<{ Etcd3: new (options: { hosts: string }) => Etcd3 }>('etcd3')
-  const client = new Etcd3({ hosts: `http://${host}:${port}` })
+  const client = openEtcd3([`${host}:${port}`])
   return {
     clients: Array.from({ length: clients }, (_, number) => ({
       async pair(turn) {

@@ -1,18 +1,18 @@
 // `npm run bench -- languages` compares the Python and Go clients with kazoo, go-zookeeper and etcd's Go client, each
-// with its own lock recipe. The method is that of peers.ts, but the callers run in a new process for each sample.
+// with its own lock recipe. The method is that of peers.ts, but the callers run in a new process for each sample. Each
+// `--build` runs with its own client libraries.
 import { randomUUID } from 'node:crypto'
-import { thisBuild } from '../builds.ts'
 import { cpuSecondsOf } from '../cluster.ts'
 import type { Collector, Figures } from '../report.ts'
 import type { Settings } from '../settings.ts'
 import { inTurn, replicatedContenders, Running } from './contenders.ts'
-import { DriverProcess, installDrivers, libraries } from './driver-process.ts'
-import type { DriverLoad, Library } from './driver-process.ts'
+import { DriverProcess, installDrivers, libraries, withBuilds } from './driver-process.ts'
+import type { BuiltLibrary, DriverLoad, Library } from './driver-process.ts'
 import { percentilesOf, rewarming, settlingSeconds } from './loads.ts'
 import type { ReplicatedSystem } from './system.ts'
 
 export interface Trial {
-  readonly library: Library
+  readonly library: BuiltLibrary
   readonly system: ReplicatedSystem
 }
 
@@ -27,11 +27,11 @@ const warmUpSamples = 6
 export const contendedSamples = 3
 
 export async function measureLanguages(settings: Settings, collector: Collector): Promise<void> {
-  const { rounds, loadSeconds, isWanted } = settings
-  installDrivers()
-  const wanted = libraries.filter((library) => isWanted(nameOf(library)))
+  const { builds, rounds, loadSeconds, isWanted } = settings
+  const wanted = withBuilds(libraries, builds).filter((library) => isWanted(nameOf(library)))
+  installDrivers(wanted)
   const isUsed = (name: string): boolean => wanted.some(({ system }) => system === name)
-  await using running = await Running.start(replicatedContenders({ builds: [thisBuild], isWanted: isUsed }))
+  await using running = await Running.start(replicatedContenders({ builds, isWanted: isUsed }))
   const trials: Trial[] = []
   for (const [{ name }, system] of running.systems) {
     const own = wanted.filter((library) => library.system === name).map((library) => ({ library, system }))
@@ -56,7 +56,7 @@ export async function measureLanguages(settings: Settings, collector: Collector)
 
 async function measure({ library, system }: Trial, load: Omit<DriverLoad, 'prefix'>): Promise<Figures> {
   const { host, port } = await system.leaderAddress()
-  using driver = new DriverProcess(library, [`${host}:${port}`])
+  using driver = new DriverProcess(library, [`${host}:${port}`], { build: library.build })
   return await measureDriver(driver, system, load)
 }
 

@@ -21,28 +21,41 @@ interface Client {
   remove(path: string, callback: Callback<undefined>): void
 }
 
+interface ZooKeeperLocks {
+  /** Creates the lock's parent znode, which `acquire` needs. */
+  prepare(lock: string): Promise<unknown>
+  acquire(lock: string): Promise<{ release(): Promise<void> }>
+  close(): void
+}
+
 const ephemeralSequential = 3
 
 export async function connectNodeZooKeeperClient(callers: Callers, { host, port }: Address): Promise<ClientGroup> {
-  const { createClient } = library<{ createClient: (servers: string) => Client }>('node-zookeeper-client')
-  const client = createClient(`${host}:${port}`)
-  client.connect()
+  const locks = openZooKeeperLocks([`${host}:${port}`])
   const shared = `/${sharedLock(callers.prefix)}`
   const own = Array.from({ length: callers.clients }, (_, number) => `/${ownLock(callers.prefix, number, 0)}`)
-  await Promise.all([shared, ...own].map((path) => promisify(client.mkdirp.bind(client))(path)))
-  const withLock = recipeOf(client)
+  await Promise.all([shared, ...own].map((lock) => locks.prepare(lock)))
+  const withLock = async (lock: string, whileHeld?: WhileHeld): Promise<void> => {
+    const held = await locks.acquire(lock)
+    await whileHeld?.()
+    await held.release()
+  }
   return {
     clients: own.map((lock) => ({
       pair: () => withLock(lock),
       contendedPair: (whileHeld) => withLock(shared, whileHeld),
     })),
     async [Symbol.asyncDispose]() {
-      client.close()
+      locks.close()
     },
   }
 }
 
-function recipeOf(client: Client): (lock: string, whileHeld?: WhileHeld) => Promise<void> {
+/** Opens one session. Each address has the form `host:port`. */
+export function openZooKeeperLocks(addresses: readonly string[]): ZooKeeperLocks {
+  const { createClient } = library<{ createClient: (servers: string) => Client }>('node-zookeeper-client')
+  const client = createClient(addresses.join())
+  client.connect()
   const create = promisify(client.create.bind(client))
   const getChildren = promisify(client.getChildren.bind(client))
   const remove = promisify(client.remove.bind(client))
@@ -53,15 +66,17 @@ function recipeOf(client: Client): (lock: string, whileHeld?: WhileHeld) => Prom
         else if (!stat) resolve()
       })
     })
-  return async (lock, whileHeld) => {
-    const own = await create(`${lock}/n-`, ephemeralSequential)
-    for (;;) {
-      const queue = (await getChildren(lock)).sort()
-      const predecessor = queue[queue.indexOf(own.slice(lock.length + 1)) - 1]
-      if (predecessor === undefined) break
-      await whenGone(`${lock}/${predecessor}`)
-    }
-    await whileHeld?.()
-    await remove(own)
+  return {
+    prepare: promisify(client.mkdirp.bind(client)),
+    async acquire(lock) {
+      const own = await create(`${lock}/n-`, ephemeralSequential)
+      for (;;) {
+        const queue = (await getChildren(lock)).sort()
+        const predecessor = queue[queue.indexOf(own.slice(lock.length + 1)) - 1]
+        if (predecessor === undefined) return { release: () => remove(own) }
+        await whenGone(`${lock}/${predecessor}`)
+      }
+    },
+    close: () => client.close(),
   }
 }

@@ -1,4 +1,4 @@
-// This program runs closed-loop callers that share one client.
+// This program runs callers that share one client.
 // ../driver-process.ts describes the input and the output.
 package main
 
@@ -28,6 +28,28 @@ type load struct {
 	IsContended    bool
 	Seconds        float64
 	LocksPerCaller int
+	StartAtMs      float64
+	PairsPerSecond float64
+}
+
+// start returns the start of the load, with a reading of the monotonic clock.
+func (l load) start() time.Time {
+	now := time.Now()
+	if l.StartAtMs == 0 {
+		return now
+	}
+	return now.Add(time.UnixMicro(int64(l.StartAtMs * 1000)).Sub(now))
+}
+
+// dueTime returns when a turn of the caller with this index is due.
+func (l load) dueTime(start time.Time, index, turn int) time.Time {
+	if l.PairsPerSecond > 0 {
+		return start.Add(durationOf(float64(turn*l.Callers+index) / l.PairsPerSecond))
+	}
+	if now := time.Now(); now.After(start) {
+		return now
+	}
+	return start
 }
 
 // Each of these connects a client, and returns a function that creates its callers.
@@ -48,11 +70,11 @@ func main() {
 		for len(callers) < next.Callers {
 			callers = append(callers, newCaller())
 		}
-		began := time.Now()
+		start := next.start()
 		cpuBefore := cpuTime()
-		latenciesMs := loop(callers[:next.Callers], next)
+		latenciesMs := loop(callers[:next.Callers], next, start)
 		check(json.NewEncoder(os.Stdout).Encode(map[string]any{
-			"seconds":     time.Since(began).Seconds(),
+			"seconds":     time.Since(start).Seconds(),
 			"cpuMicros":   (cpuTime() - cpuBefore).Microseconds(),
 			"latenciesMs": latenciesMs,
 		}))
@@ -108,8 +130,8 @@ func connectEtcd(addresses []string) func() caller {
 }
 
 // loop runs pairs until the time is up, and returns their latencies in milliseconds.
-func loop(callers []caller, l load) []float64 {
-	end := time.Now().Add(time.Duration(l.Seconds * float64(time.Second)))
+func loop(callers []caller, l load, start time.Time) []float64 {
+	end := start.Add(durationOf(l.Seconds))
 	latencies := make([][]float64, len(callers))
 	var group sync.WaitGroup
 	for i, acquire := range callers {
@@ -125,10 +147,14 @@ func loop(callers []caller, l load) []float64 {
 			}
 		}
 		group.Go(func() {
-			for turn := 0; turn == 0 || time.Now().Before(end); turn++ {
-				began := time.Now()
+			for turn := 0; ; turn++ {
+				due := l.dueTime(start, i, turn)
+				if turn > 0 && !due.Before(end) {
+					return
+				}
+				time.Sleep(time.Until(due))
 				holdAll(acquire, names, ttl)
-				meanMs := time.Since(began).Seconds() * 1000 / float64(len(names))
+				meanMs := time.Since(due).Seconds() * 1000 / float64(len(names))
 				for range names {
 					latencies[i] = append(latencies[i], meanMs)
 				}
@@ -150,6 +176,10 @@ func holdAll(acquire caller, names []string, ttl time.Duration) {
 	for _, release := range releases {
 		check(release())
 	}
+}
+
+func durationOf(seconds float64) time.Duration {
+	return time.Duration(seconds * float64(time.Second))
 }
 
 func cpuTime() time.Duration {

@@ -1,6 +1,7 @@
 import com.google.gson.Gson;
 import holdfast.HoldfastClient;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -8,17 +9,45 @@ import java.util.Scanner;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
 import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 
-/**
- * Runs closed-loop callers that share one client. ../driver-process.ts describes the input and the
- * output.
- */
+/** Runs callers that share one client. ../driver-process.ts describes the input and the output. */
 public class Driver {
-  record Load(int callers, String prefix, boolean isContended, double seconds, int locksPerCaller) {}
+  record Load(
+      int callers,
+      String prefix,
+      boolean isContended,
+      double seconds,
+      int locksPerCaller,
+      double startAtMs,
+      double pairsPerSecond) {}
+
+  /** The times of a load, as values of {@link System#nanoTime}. */
+  record Schedule(Load load, long start) {
+    static Schedule of(Load load) {
+      if (load.startAtMs() == 0) {
+        return new Schedule(load, System.nanoTime());
+      }
+      var startAt = Instant.EPOCH.plusNanos((long) (load.startAtMs() * 1e6));
+      long delay = Instant.now().until(startAt).toNanos();
+      return new Schedule(load, System.nanoTime() + delay);
+    }
+
+    long end() {
+      return start + (long) (load.seconds() * 1e9);
+    }
+
+    long dueTime(int caller, int turn) {
+      if (load.pairsPerSecond() == 0) {
+        return Math.max(start, System.nanoTime());
+      }
+      return start + (long) ((turn * load.callers() + caller) * 1e9 / load.pairsPerSecond());
+    }
+  }
 
   record Result(double seconds, long cpuMicros, List<Double> latenciesMs) {}
 
@@ -63,7 +92,7 @@ public class Driver {
   }
 
   private static Library connectCurator(String addresses) {
-    // The tracker would move the client away from the given server.
+    // The tracker would move the client away from the given servers.
     var client =
         CuratorFrameworkFactory.builder()
             .connectString(addresses)
@@ -82,19 +111,20 @@ public class Driver {
 
   private static Result run(Library library, Load load) throws Exception {
     long cpuBefore = cpuMicros();
-    long began = System.nanoTime();
-    long end = began + (long) (load.seconds() * 1e9);
+    var schedule = Schedule.of(load);
     List<Future<List<Double>>> callers = new ArrayList<>();
     for (int i = 0; i < load.callers(); i++) {
       String name = load.prefix() + (load.isContended() ? "/one" : "/client-" + i);
       List<Mutex> mutexes = mutexesOf(library, name, load.locksPerCaller());
-      callers.add(CALLERS.submit(() -> repeat(mutexes, end)));
+      int caller = i;
+      callers.add(CALLERS.submit(() -> repeat(mutexes, schedule, caller)));
     }
     List<Double> latenciesMs = new ArrayList<>();
     for (var caller : callers) {
       latenciesMs.addAll(caller.get());
     }
-    return new Result((System.nanoTime() - began) / 1e9, cpuMicros() - cpuBefore, latenciesMs);
+    double seconds = (System.nanoTime() - schedule.start()) / 1e9;
+    return new Result(seconds, cpuMicros() - cpuBefore, latenciesMs);
   }
 
   private static List<Mutex> mutexesOf(Library library, String name, int count) {
@@ -107,10 +137,17 @@ public class Driver {
   }
 
   /** In each turn, acquires the locks one by one, and then releases them. */
-  private static List<Double> repeat(List<Mutex> mutexes, long end) throws Exception {
+  private static List<Double> repeat(List<Mutex> mutexes, Schedule schedule, int caller)
+      throws Exception {
     List<Double> latenciesMs = new ArrayList<>();
-    do {
-      long began = System.nanoTime();
+    for (int turn = 0; ; turn++) {
+      long due = schedule.dueTime(caller, turn);
+      if (turn > 0 && due >= schedule.end()) {
+        return latenciesMs;
+      }
+      while (System.nanoTime() < due) {
+        LockSupport.parkNanos(due - System.nanoTime());
+      }
       List<AutoCloseable> held = new ArrayList<>();
       for (Mutex mutex : mutexes) {
         held.add(mutex.acquire());
@@ -118,10 +155,9 @@ public class Driver {
       for (AutoCloseable lock : held) {
         lock.close();
       }
-      double meanMs = (System.nanoTime() - began) / 1e6 / held.size();
+      double meanMs = (System.nanoTime() - due) / 1e6 / held.size();
       latenciesMs.addAll(Collections.nCopies(held.size(), meanMs));
-    } while (System.nanoTime() < end);
-    return latenciesMs;
+    }
   }
 
   private static long cpuMicros() {

@@ -1,11 +1,12 @@
-"""Runs closed-loop callers that share one client. ../driver-process.ts describes the input and the output."""
+"""Runs callers that share one client. ../driver-process.ts describes the input and the output."""
 
 import asyncio
 import functools
+import itertools
 import json
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager
 from typing import Protocol
@@ -32,7 +33,10 @@ class Sample:
         self.locks_per_caller = load.get("locksPerCaller")
         self._prefix = load["prefix"]
         self._is_contended = load["isContended"]
+        self._pairs_per_second = load.get("pairsPerSecond")
         self._began = time.monotonic()
+        if "startAtMs" in load:
+            self._began += load["startAtMs"] / 1000 - time.time()
         self._end = self._began + load["seconds"]
         self._cpu_before = time.process_time()
         self._latencies_ms: list[float] = []
@@ -43,12 +47,20 @@ class Sample:
     def held_names(self, caller: int) -> list[str]:
         return [f"{self.lock_name(caller)}-{number}" for number in range(self.locks_per_caller)]
 
-    def record_turn(self, began: float) -> None:
-        pairs = self.locks_per_caller or 1
-        self._latencies_ms.extend([(time.monotonic() - began) * 1000 / pairs] * pairs)
+    def due_times(self, caller: int) -> Iterator[float]:
+        """Yields the time at which each of the caller's turns is due, until the load ends."""
+        for turn in itertools.count():
+            if self._pairs_per_second is None:
+                due = max(self._began, time.monotonic())
+            else:
+                due = self._began + (turn * len(self.callers) + caller) / self._pairs_per_second
+            if turn > 0 and due >= self._end:
+                return
+            yield due
 
-    def has_ended(self) -> bool:
-        return time.monotonic() >= self._end
+    def record_turn(self, due: float) -> None:
+        pairs = self.locks_per_caller or 1
+        self._latencies_ms.extend([(time.monotonic() - due) * 1000 / pairs] * pairs)
 
     def print_result(self) -> None:
         result = {
@@ -61,8 +73,9 @@ class Sample:
 
 def serve_with_threads(lock_of: LockFactory, acquire: Acquire) -> None:
     def call(sample: Sample, caller: int) -> None:
-        while True:
-            began = time.monotonic()
+        for due in sample.due_times(caller):
+            if (delay := due - time.monotonic()) > 0:
+                time.sleep(delay)
             if sample.locks_per_caller:
                 locks = [acquire(name) for name in sample.held_names(caller)]
                 for lock in locks:
@@ -70,9 +83,7 @@ def serve_with_threads(lock_of: LockFactory, acquire: Acquire) -> None:
             else:
                 with lock_of(sample.lock_name(caller), caller):
                     pass
-            sample.record_turn(began)
-            if sample.has_ended():
-                return
+            sample.record_turn(due)
 
     for line in sys.stdin:
         sample = Sample(line)
@@ -87,8 +98,9 @@ async def serve_with_tasks(client: holdfast.AsyncClient, *, in_session: bool) ->
     options = {} if in_session else {"ttl": HELD_TTL}
 
     async def call(sample: Sample, caller: int) -> None:
-        while True:
-            began = time.monotonic()
+        for due in sample.due_times(caller):
+            if (delay := due - time.monotonic()) > 0:
+                await asyncio.sleep(delay)
             if sample.locks_per_caller:
                 locks = [await locker.acquire(name, **options) for name in sample.held_names(caller)]
                 for lock in locks:
@@ -96,9 +108,7 @@ async def serve_with_tasks(client: holdfast.AsyncClient, *, in_session: bool) ->
             else:
                 async with locker.lock(sample.lock_name(caller)):
                     pass
-            sample.record_turn(began)
-            if sample.has_ended():
-                return
+            sample.record_turn(due)
 
     # The event loop has nothing to do between two samples, so it may block here.
     for line in sys.stdin:
