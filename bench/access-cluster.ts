@@ -12,6 +12,8 @@ export type Access = 'plaintext' | 'TLS' | 'TLS and keys'
 
 export interface AccessCluster extends AsyncDisposable {
   readonly pids: readonly number[]
+  /** The URLs of all nodes. */
+  readonly endpoints: readonly string[]
   /** The environment of a client, with all endpoints. */
   readonly variables: Readonly<Record<string, string>>
   leader(): Promise<{ readonly endpoint: string; readonly term: number }>
@@ -31,10 +33,12 @@ export async function startAccessCluster(access: Access, build: Build): Promise<
     const leader = cluster.nodes.find(({ id }) => id === body['leader'])
     return leader === undefined ? null : { endpoint: endpointOf(leader), term: Number(body['term']) }
   }
+  const endpoints = cluster.nodes.map(endpointOf)
   return {
+    endpoints,
     pids: cluster.nodes.flatMap((node) => node.process.pid ?? []),
     variables: {
-      HOLDFAST_ENDPOINTS: cluster.nodes.map(endpointOf).join(),
+      HOLDFAST_ENDPOINTS: endpoints.join(),
       ...(hasTls && { HOLDFAST_CA_FILE: caFile }),
       ...(hasKeys && { HOLDFAST_KEY: key }),
     },

@@ -22,6 +22,7 @@ import { measureBounds } from './bounds.ts'
 import { buildIn, thisBuild } from './builds.ts'
 import { measureEviction } from './eviction.ts'
 import { measureFailover } from './failover.ts'
+import { measureFleet } from './fleet/fleet.ts'
 import { measureFunctions } from './functions.ts'
 import { measureGroups, printGroups } from './groups/groups.ts'
 import { measureIdleHolders } from './idle-holders.ts'
@@ -94,6 +95,12 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     about: "each client with TLS and access keys, beside plaintext; --only Node.js, Python, Go, Java or 'C = 64'",
     defaults: { rounds: 5, loadSeconds: 1 },
     present: printTable('Client', 'Callers', 'Access', 'System'),
+  },
+  fleet: {
+    measure: measureFleet,
+    about: "many processes of each client beside the peers' libraries; --processes N, --only a language or 'Go, C = 4'",
+    defaults: { loadSeconds: 1 },
+    present: printTable('Language', 'Load', 'System', 'Client', 'Access'),
   },
   cold: {
     measure: measureCold,
@@ -226,6 +233,7 @@ const { values: flags, positionals } = readFlags(
       ...{ rounds: text, seconds: text, locks: text, sessions: text, minutes: text, rate: text, trials: text },
       'cluster-version': text,
       'idle-warm-up': text,
+      processes: text,
       data: text,
       list: text,
       only: { type: 'string', default: '' },
@@ -273,6 +281,7 @@ const settings: Settings = {
   idleWarmUpSeconds: numberOf('idle-warm-up') ?? 180,
   locks: numberOf('locks') ?? defaults.locks,
   sessions: numberOf('sessions') ?? defaults.sessions,
+  processes: numberOf('processes') ?? 16,
   keptDirectory: flags.keep ?? null,
   minutes: numberOf('minutes') ?? defaults.minutes,
   rate: numberOf('rate') ?? defaults.rate,

@@ -1,5 +1,6 @@
 // Defines the generated blocks of bench/README.md. A block stands between `<!-- NAME -->` and `<!-- /NAME -->`.
 import { isOfOtherBuild } from './builds.ts'
+import { loads as fleetLoads } from './fleet/fleet.ts'
 import { pairsPerSecond, relayLoad } from './peers/deployment.ts'
 import { idleWarmUpLoad } from './peers/footprint.ts'
 import { byLockClient } from './peers/holdfast.ts'
@@ -12,6 +13,7 @@ export const sections = [
   'languages',
   'java',
   'access',
+  'fleet',
   'deployment',
   'failover',
   'slow-leader',
@@ -42,6 +44,8 @@ export function blocksOf(section: Section, report: Report): Blocks {
       return { java: block(throughputTable(report)) }
     case 'access':
       return { access: block(accessTable(report)) }
+    case 'fleet':
+      return { fleet: block(...fleetTables(report)) }
     case 'deployment': {
       const roundTrip = rounded(medianOf(report, relayLoad, 'round trip'))
       const table = tableOf(only(report, ['p50', 'p99', 'handover']), ['Application at', 'System'])
@@ -98,6 +102,20 @@ function accessTable(report: Report): string {
     .figures.filter(({ load }) => load.endsWith(suffix))
     .map((measurement) => ({ ...measurement, load: measurement.load.slice(0, -suffix.length) }))
   return tableOf({ ...report, figures }, ['Client', 'Callers'])
+}
+
+/** Has one table per load. */
+function fleetTables(report: Report): readonly string[] {
+  return fleetLoads.map(({ name, title, isPaced }) => {
+    const shown = isPaced
+      ? ['rate', 'p50', 'p99', 'p99 ratio to best peer']
+      : ['pairs', 'ratio to best peer', 'server CPU/pair', 'client CPU/pair']
+    const figures = only(report, shown).figures.flatMap((measurement) => {
+      const [, load, ...row] = measurement.load.split(', ')
+      return load === name ? [{ ...measurement, load: row.join(', ') }] : []
+    })
+    return `${title}:\n\n${tableOf({ ...report, figures }, ['System', 'Client', 'Access'])}`
+  })
 }
 
 function capacityOf(report: Report): string {

@@ -11,6 +11,8 @@ export interface Settings {
   readonly idleWarmUpSeconds: number
   readonly locks: number
   readonly sessions: number
+  /** The client processes of each library in the fleet. */
+  readonly processes: number
   /** Where a filled cluster is kept for later runs; null for a temporary directory. */
   readonly keptDirectory: string | null
   readonly minutes: number

@@ -57,6 +57,20 @@ t.test('the table of TLS and access keys has only the secured clusters', async (
   t.match(access, /- \|\n\| Go +\| C = 64 +\| 400 +\| 0\.80 +\|\n\n/)
 })
 
+t.test('the fleet has a table of throughput for each closed loop, and one of latency for the paced load', async (t) => {
+  const collector = new Collector()
+  const row = 'etcd, clientv3, plaintext'
+  collector.add(`Go, C = 4, ${row}`, { pairs: [400, '/s'], p99: [4, 'ms'] })
+  collector.add(`Go, C = 1, ${row}`, { pairs: [100, '/s'], p99: [1, 'ms'] })
+  collector.add(`Go, paced, ${row}`, { p99: [9, 'ms'], 'client CPU/pair': [900, 'µs'] })
+  const { fleet = '' } = blocksOf('fleet', collector.report(new Date(0)))
+  const rows = fleet.split('\n').filter((line) => line.startsWith('| etcd'))
+  t.same(
+    rows.map((line) => line.replaceAll(' ', '')),
+    ['|etcd|clientv3|plaintext|400|', '|etcd|clientv3|plaintext|100|', '|etcd|clientv3|plaintext|9.00|'],
+  )
+})
+
 t.test('other builds are not published', async (t) => {
   const collector = new Collector()
   for (const load of ['Holdfast', 'Holdfast (before)']) collector.add(load, { restart: [1, 's'] })
