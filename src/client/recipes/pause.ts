@@ -76,8 +76,10 @@ async function waitForHolders({ operations, environment }: PauseDeps, pause: Pau
   const { waitMs = 0, signal } = options
   const from = environment.clock.now()
   for await (const locks of heldLocks(operations, pause, options)) {
-    for (const listed of locks) {
-      for (let lock = listed; isHeld(lock); lock = await operations.lock(lock.lock, options)) {
+    for (const [index, listed] of locks.entries()) {
+      const read = (): Promise<HeldLock> => operations.lock(listed.lock, options)
+      // The wait for the first lock has outdated the other rows of the page.
+      for (let lock = index === 0 ? listed : await read(); isHeld(lock); lock = await read()) {
         const leftMs = waitMs - elapsedMs({ from, to: environment.clock.now() })
         if (lock.pause === undefined) throw stillHeld(`the pause of ${pause.scope} has ended`, lock)
         if (leftMs <= 0) throw stillHeld(`${pause.scope} stays paused`, lock)

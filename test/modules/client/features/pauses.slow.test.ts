@@ -88,6 +88,26 @@ t.test('a pause revokes the holders of more locks than one page lists, and waits
   t.notOk(other.signal.aborted)
 })
 
+t.test('waiting for the holders takes no longer for many locks that are released together', async (t) => {
+  await using cluster = await start()
+  const app = cluster.as('app')
+  const locks = await cluster.until(Promise.all(Array.from({ length: 30 }, (_, index) => app.acquire(`work/${index}`))))
+  const paused = cluster.as('ops').pause('work/', { waitMs: 3000 })
+  await cluster.advance(1000)
+  await cluster.until(Promise.all(locks.map((lock) => lock.release())))
+  t.match(await cluster.until(paused), { scope: 'work/' })
+})
+
+t.test('waiting for the holders fails if one lock of many stays held', async (t) => {
+  await using cluster = await start()
+  const app = cluster.as('app')
+  const [first] = await cluster.until(Promise.all([app.acquire('work/a'), app.acquire('work/b')]))
+  const paused = cluster.as('ops').pause('work/', { waitMs: 3000 })
+  await cluster.advance(1000)
+  await cluster.until(first.release())
+  await t.rejects(cluster.until(paused), { code: 'wait_timeout', message: /lock work\/b is still held/ })
+})
+
 t.test('waiting for the holders fails if the pause ends first', async (t) => {
   await using cluster = await start()
   await cluster.until(cluster.as('app').acquire('x'))
