@@ -23,6 +23,7 @@ type Client struct {
 	locks     sync.Map     // has each *Lock as a key
 	sessions  sync.Map     // has each *Session that is being renewed as a key
 	groups    sync.Map     // has the group of each *partitioner
+	alarmSets sync.Pool    // has the *alarmSet of each lock that has ended
 	schedules scheduleRegistry
 	work      runningWork
 	listener  *listener    // may be nil

@@ -30,7 +30,7 @@ type Lock struct {
 	lease    atomic.Pointer[lease] // a copy of the grant's, for the checks
 	state    atomic.Pointer[lockState]
 	watchdog *time.Timer
-	alarms   [alarmCount]*time.Timer
+	alarms   *alarmSet // nil unless the lease is watched
 
 	ctx          context.Context // the work's, without the clock check
 	stopWork     context.CancelCauseFunc

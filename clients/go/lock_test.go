@@ -118,6 +118,7 @@ func TestAnyAlarmEndsTheDerivedContextsOfAllLocks(t *testing.T) {
 	for punctual := range alarmCount {
 		simulate(t, func(t *testing.T, f *fakeCluster) {
 			c := f.client(Config{}, "a")
+			wantErr(t, acquire(t, c, TTL(time.Hour)).Release(), nil) // The next lock reuses its alarms.
 			first := acquire(t, c, TTL(10*time.Second))
 			second := holdUnattended(c, *first.lease.Load())
 			defer second.stopWork(nil)

@@ -12,7 +12,16 @@ import "time"
 // them is enough, and it acts for all locks, whose alarms displace each other.
 const alarmCount = 16
 
+// An alarmSet belongs to no particular lock, so the next lock reuses it. That saves each lock
+// 32 allocations.
+type alarmSet [alarmCount]*time.Timer
+
 func (l *Lock) startWatching() {
+	alarms, isReused := l.client.alarmSets.Get().(*alarmSet)
+	if !isReused {
+		alarms = new(alarmSet)
+	}
+	l.alarms = alarms
 	l.publishLease()
 	l.client.locks.Store(l, nil)
 	l.watchdog = time.AfterFunc(day, l.watch) // The next line sets the time.
@@ -25,6 +34,8 @@ func (l *Lock) stopWatching() {
 	for _, alarm := range l.alarms {
 		alarm.Stop()
 	}
+	l.client.alarmSets.Put(l.alarms)
+	l.alarms = nil
 }
 
 // remaining returns how long the work may continue without a renewal.
