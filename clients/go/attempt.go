@@ -42,6 +42,8 @@ type attempt struct {
 	followsRotation bool
 	// isSpare says that an earlier attempt has succeeded. This one only saves its connection.
 	isSpare atomic.Bool
+	// conn is nil unless a request is in progress. A goroutine that swaps it out owns the connection.
+	conn atomic.Pointer[conn]
 
 	isSettled *atomic.Bool // the call's
 }
@@ -71,6 +73,51 @@ func (a *attempt) pollShare() float64 {
 		return 0 // Otherwise a second silent node would go unnoticed for another long poll.
 	}
 	return a.pool.pollShare()
+}
+
+// abandon ends the attempt. A request in progress loses its connection, unless the attempt is a spare.
+func (a *attempt) abandon() {
+	a.cancel()
+	if a.conn.Load() == nil || a.isSpare.Load() {
+		return
+	}
+	var delay time.Duration
+	if a.claim.isUrgent {
+		delay = a.claim.patience // The connection may be the only one that renewals have.
+	}
+	time.AfterFunc(delay, a.interrupt)
+}
+
+// interrupt closes the connection, unless the request has ended.
+func (a *attempt) interrupt() {
+	if conn := a.conn.Swap(nil); conn != nil {
+		conn.close()
+	}
+}
+
+// roundTrip is like conn.roundTrip, but fails with errSilent if the attempt is interrupted or its
+// pool closes. Afterwards, interrupt leaves the connection alone.
+func (a *attempt) roundTrip(conn *conn, httpReq httpRequest, read func(*http.Response) error) error {
+	err := conn.roundTrip(httpReq, read)
+	wasInterrupted := a.conn.Swap(nil) == nil
+	if wasInterrupted || a.pool.open.Err() != nil {
+		conn.isReusable = false
+		if err != nil {
+			err = errSilent
+		}
+	}
+	return err
+}
+
+// readBody reads a whole response. A small one that declares its length takes a single allocation.
+func readBody(r *http.Response) ([]byte, error) {
+	const smallBodyMax = 4 << 10
+	if r.ContentLength <= 0 || r.ContentLength > smallBodyMax {
+		return io.ReadAll(http.MaxBytesReader(nil, r.Body, responseBytesMax))
+	}
+	content := make([]byte, r.ContentLength)
+	_, err := io.ReadFull(r.Body, content)
+	return content, err
 }
 
 // isDefinite reports whether another attempt would end in the same way.
@@ -131,9 +178,14 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 		httpReq.readDelay = t.lag.readDelay()
 	}
 
+	a.conn.Store(conn)
+	if ctx.Err() != nil {
+		a.abandon() // The call may have found no connection to close.
+	}
 	route, sentAt := conn.route, time.Now()
 	stopHedge := t.hedgeEarly(a, poll, func() { onLate(a.earlyReport()) })
 	late := time.AfterFunc(poll+a.claim.patience, func() {
+		time.AfterFunc(poll+attemptTimeout-time.Since(sentAt), a.interrupt) // A punctual attempt needs no such timer.
 		if a.isSpare.Load() {
 			return
 		}
@@ -142,7 +194,7 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 		}
 		onLate(report{attempt: a, err: errSilent, isOpen: true, wasNew: !route.isPooled})
 	})
-	r := t.exchange(ctx, a, conn, httpReq, poll+attemptTimeout)
+	r := t.exchange(ctx, a, conn, httpReq)
 	stopHedge()
 	wasLate := !late.Stop()
 	r.attempt, r.wasNew = a, !route.isPooled
@@ -174,25 +226,13 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 }
 
 // exchange sends a request, and interprets its response.
-func (t *transport) exchange(ctx context.Context, a *attempt, conn *conn, httpReq httpRequest, timeout time.Duration) report {
-	exchanging, cancel := context.WithTimeout(a.pool.open, timeout)
-	defer cancel()
-	defer context.AfterFunc(ctx, func() {
-		if a.isSpare.Load() {
-			return
-		}
-		// Abandoning a request closes its connection, which may be the only one that renewals have.
-		if a.claim.isUrgent {
-			sleep(exchanging, a.claim.patience)
-		}
-		cancel()
-	})()
+func (t *transport) exchange(ctx context.Context, a *attempt, conn *conn, httpReq httpRequest) report {
 	resp := &response{sentAt: t.now()}
 	var raw *http.Response
 	var content []byte
-	err := conn.roundTrip(exchanging, httpReq, func(r *http.Response) (err error) {
+	err := a.roundTrip(conn, httpReq, func(r *http.Response) (err error) {
 		raw = r
-		content, err = io.ReadAll(http.MaxBytesReader(nil, r.Body, responseBytesMax))
+		content, err = readBody(r)
 		return err
 	})
 	if _, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge && a.request.mayBeTooLarge && raw.StatusCode == http.StatusOK {

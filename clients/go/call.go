@@ -18,15 +18,14 @@ const openAttemptsMax = 4
 // do retries a request at different nodes. It returns a successful response, a
 // rejection, or the cause of ctx.
 func (t *transport) do(ctx context.Context, req *request) (*response, error) {
-	c := call{transport: t, request: req, began: time.Now(), patience: maxPatience, reports: make(chan report), failures: failures{}}
+	c := call{transport: t, request: req, began: time.Now(), patience: maxPatience, reports: make(chan report), ended: make(chan struct{})}
 	if deadline, ok := ctx.Deadline(); ok {
 		// Several silent attempts in a row must leave time for another.
 		c.deadline, c.patience = deadline, min(max(time.Until(deadline)/6, minPatience), maxPatience)
 	}
-	attempts, cancel := context.WithCancel(ctx)
-	defer cancel()
+	defer c.end()
 
-	first := c.start(attempts, 0)
+	first := c.start(ctx, 0)
 	for current := first; ctx.Err() == nil; {
 		var report report
 		select {
@@ -55,7 +54,7 @@ func (t *transport) do(ctx context.Context, req *request) (*response, error) {
 			return nil, denial
 		}
 		if report.attempt == current {
-			current = c.start(attempts, c.delayAfter(report))
+			current = c.start(ctx, c.delayAfter(report))
 		}
 	}
 	if len(c.failures) > 0 {
@@ -75,10 +74,11 @@ type call struct {
 	began, deadline time.Time // the deadline is zero if there is none
 	patience        time.Duration
 	reports         chan report
-	isSettled       atomic.Bool // whether a definite report is on its way
+	ended           chan struct{} // closed when the call receives no more reports
+	isSettled       atomic.Bool   // whether a definite report is on its way
 
 	open          []*attempt // oldest first
-	failures      failures
+	failures      failures   // nil before the first
 	endpointCount int
 	tried         []*pool       // in this round
 	pause         time.Duration // the shortest that a response of this round asked for
@@ -91,7 +91,7 @@ type call struct {
 func (c *call) start(ctx context.Context, delay time.Duration) *attempt {
 	if len(c.open) == openAttemptsMax {
 		// The oldest attempt is the first to complete if everything is slow.
-		c.open[1].cancel()
+		c.open[1].abandon()
 		c.open = slices.Delete(c.open, 1, 2)
 	}
 	a := &attempt{request: c.request, isProbe: len(c.failures) > 0 && !c.wasBusy, isSettled: &c.isSettled}
@@ -105,34 +105,44 @@ func (c *call) start(ctx context.Context, delay time.Duration) *attempt {
 		// Starvation makes attempts late on healthy connections, and a dial would cost the whole lag.
 		a.claim.acceptsSuspect = true
 	}
-	callEnded := ctx.Done()
 	ctx, a.cancel = context.WithCancel(ctx)
 	c.open = append(c.open, a)
 
-	t, reports := c.transport, c.reports
+	go c.runAttempt(ctx, a, delay)
+	return a
+}
+
+func (c *call) runAttempt(ctx context.Context, a *attempt, delay time.Duration) {
+	defer a.cancel()
+	sleep(ctx, delay)
+	if a.request.priority == withdrawing {
+		c.withdrawals.wait(ctx)
+	} else if !a.claim.isUrgent {
+		c.throttle.wait(ctx)
+	}
 	tell := func(report report) {
-		abandoned := ctx.Done()
+		var abandoned <-chan struct{}
 		if report.isDefinite() {
-			abandoned = callEnded // The other attempts rely on its arrival.
+			abandoned = c.ended // The other attempts rely on its arrival.
+		} else {
+			abandoned = ctx.Done()
 		}
 		select {
-		case reports <- report:
+		case c.reports <- report:
 		case <-abandoned:
 		}
 	}
-	go func() {
-		defer a.cancel()
-		sleep(ctx, delay)
-		if a.request.priority == withdrawing {
-			t.withdrawals.wait(ctx)
-		} else if !a.claim.isUrgent {
-			t.throttle.wait(ctx)
-		}
-		if ctx.Err() == nil {
-			tell(t.send(ctx, a, tell))
-		}
-	}()
-	return a
+	if ctx.Err() == nil {
+		tell(c.send(ctx, a, tell))
+	}
+}
+
+// end abandons the attempts that are still open.
+func (c *call) end() {
+	close(c.ended)
+	for _, a := range c.open {
+		a.abandon()
+	}
 }
 
 // markSpares lets the attempts that began after the successful one run to their end, because
@@ -156,6 +166,9 @@ func (c *call) record(report report) (denial error) {
 	report.misconfiguration = c.failures[report.pool.endpoint].misconfiguration
 	if isMisconfiguration(report.err) {
 		report.misconfiguration = report.err
+	}
+	if c.failures == nil {
+		c.failures = failures{}
 	}
 	c.failures[report.pool.endpoint] = report
 	c.request.hasFailed = c.request.hasFailed || !report.isEarly

@@ -2,11 +2,10 @@ package holdfast
 
 import (
 	"bufio"
-	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
+	"strconv"
 	"time"
 )
 
@@ -23,6 +22,7 @@ type conn struct {
 	stream net.Conn
 	socket net.Conn // closing it never blocks, unlike closing a TLS stream
 	reader *bufio.Reader
+	buffer []byte // for the next request
 	host   string // the Host header
 	prefix string // it precedes every path
 	route
@@ -31,6 +31,8 @@ type conn struct {
 	isReusable bool // whether the last response was read to its end
 	wasUsed    bool // whether it has carried a request
 	idleTimer  *time.Timer
+	// detach keeps the connection open when its pool closes. It is nil until the pool has the connection.
+	detach func() bool
 	// hasCompletedCall is false after a response whose caller soon needs a connection again.
 	hasCompletedCall bool
 }
@@ -42,25 +44,20 @@ type route struct {
 	isPooled   bool   // whether it has been in the pool, where the peer may have closed it
 }
 
-func (c *conn) close() { c.socket.Close() }
+func (c *conn) close() {
+	if c.detach != nil {
+		c.detach()
+	}
+	c.socket.Close()
+}
 
 // roundTrip sends a request, and passes the response to read. Unless read returns
-// an error, it must consume the whole body. The end of ctx closes the connection.
-func (c *conn) roundTrip(ctx context.Context, req httpRequest, read func(*http.Response) error) (err error) {
+// an error, it must consume the whole body. Closing the connection interrupts it.
+func (c *conn) roundTrip(req httpRequest, read func(*http.Response) error) error {
 	c.isReusable, c.wasUsed = false, true
-	stop := context.AfterFunc(ctx, c.close)
-	defer func() {
-		if !stop() {
-			c.isReusable = false
-			if err != nil {
-				err = errSilent
-			}
-		}
-	}()
-
-	_, err = c.stream.Write(req.encode(c.host, c.prefix))
+	err := c.write(req)
 	if err == nil {
-		sleep(ctx, req.readDelay)
+		time.Sleep(req.readDelay)
 		_, err = c.reader.Peek(1)
 	}
 	if err != nil && c.isPooled {
@@ -87,6 +84,17 @@ func (c *conn) roundTrip(ctx context.Context, req httpRequest, read func(*http.R
 	}
 }
 
+// write sends a request in one piece.
+func (c *conn) write(req httpRequest) error {
+	const bufferBytesMax = 4 << 10 // A rare large request must not stay in memory.
+	encoded := req.appendTo(c.buffer[:0], c.host, c.prefix)
+	if cap(encoded) <= bufferBytesMax {
+		c.buffer = encoded
+	}
+	_, err := c.stream.Write(encoded)
+	return err
+}
+
 // mayBeIdleTimeout reports whether the server may have written the response before the
 // request, as it closed an idle connection. No timer can rule that out, because the
 // process may be stopped at any moment.
@@ -104,21 +112,32 @@ type httpRequest struct {
 	readDelay    time.Duration // see lagMeter.readDelay
 }
 
-// encode needs no escaping, because all its parts are already escaped or validated.
-func (r httpRequest) encode(host, prefix string) []byte {
-	b := make([]byte, 0, 256+len(r.path)+len(r.key)+len(r.headers)+len(r.body))
-	b = fmt.Appendf(b, "%s %s%s HTTP/1.1\r\nHost: %s\r\nHoldfast-Api: 7\r\n%s", r.method, prefix, r.path, host, r.headers)
+// appendTo needs no escaping, because all its parts are already escaped or validated.
+func (r httpRequest) appendTo(b []byte, host, prefix string) []byte {
+	b = appendLine(b, r.method, " ", prefix, r.path, " HTTP/1.1")
+	b = appendLine(b, "Host: ", host)
+	b = appendLine(b, "Holdfast-Api: 7")
+	b = append(b, r.headers...)
 	if r.cluster != "" {
-		b = fmt.Appendf(b, "Holdfast-Cluster: %s\r\n", r.cluster)
+		b = appendLine(b, "Holdfast-Cluster: ", r.cluster)
 	}
 	if r.key != "" {
-		b = fmt.Appendf(b, "Authorization: Bearer %s\r\n", r.key)
+		b = appendLine(b, "Authorization: Bearer ", r.key)
 	}
 	if r.isStream {
-		b = append(b, "Accept: text/event-stream\r\n"...)
+		b = appendLine(b, "Accept: text/event-stream")
 	}
 	if r.body != nil {
-		b = fmt.Appendf(b, "Content-Type: application/json\r\nContent-Length: %d\r\n", len(r.body))
+		b = appendLine(b, "Content-Type: application/json")
+		b = appendLine(b, "Content-Length: ", strconv.Itoa(len(r.body)))
 	}
-	return append(append(b, "\r\n"...), r.body...)
+	b = appendLine(b)
+	return append(b, r.body...)
+}
+
+func appendLine(b []byte, parts ...string) []byte {
+	for _, part := range parts {
+		b = append(b, part...)
+	}
+	return append(b, "\r\n"...)
 }

@@ -173,6 +173,7 @@ func (p *pool) dial(d *dialer, overdue time.Duration) {
 		return
 	}
 	c.generation, c.isReusable = p.generation, true
+	c.detach = context.AfterFunc(p.open, func() { c.socket.Close() })
 	if !d.serve(c) {
 		p.putLocked(c, true)
 	}
@@ -235,7 +236,11 @@ func (p *pool) putLocked(c *conn, hasWorked bool) {
 	if c.wasUsed {
 		timeout = idleTimeout
 	}
-	c.idleTimer = time.AfterFunc(timeout, func() { p.expire(c) })
+	if c.idleTimer == nil {
+		c.idleTimer = time.AfterFunc(timeout, func() { p.expire(c) })
+	} else {
+		c.idleTimer.Reset(timeout)
+	}
 	if len(p.trusted)+len(p.suspect) > idleMax {
 		if len(p.suspect) > 0 {
 			take(&p.suspect, 0).close()

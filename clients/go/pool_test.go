@@ -82,7 +82,7 @@ func TestConnectionRecordsItsRoundTripAndWhetherItsCallIsComplete(t *testing.T) 
 			wantEqual(t, "TCP handshake", c.tcpHandshake, 100*time.Millisecond)
 
 			req := httpRequest{method: http.MethodGet, path: "/v1/locks/a"}
-			err = c.roundTrip(t.Context(), req, func(resp *http.Response) error { return resp.Body.Close() })
+			err = c.roundTrip(req, func(resp *http.Response) error { return resp.Body.Close() })
 			wantEqual(t, "error", err, nil)
 			wantEqual(t, "call is complete", c.hasCompletedCall, want)
 		})

@@ -44,13 +44,15 @@ func (t *transport) readStream(ctx context.Context, s stream) report {
 		return report{err: fmt.Errorf("%w: %w", errConnect, err)}
 	}
 	defer conn.close()
+	conn.detach() // A stream continues at a node that is no longer a member.
 
 	reading, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(s.patience, cancel)
 	defer silence.Stop()
 	var failure report
-	err = conn.roundTrip(reading, httpReq, func(raw *http.Response) error {
+	stop := context.AfterFunc(reading, conn.close)
+	err = conn.roundTrip(httpReq, func(raw *http.Response) error {
 		if !s.isLastResort && t.router.isForeign(raw.Header) {
 			return errForeign
 		}
@@ -67,6 +69,10 @@ func (t *transport) readStream(ctx context.Context, s stream) report {
 		}
 		return err
 	})
+	wasInterrupted := !stop()
+	if wasInterrupted && err != nil {
+		err = errSilent
+	}
 	if errors.Is(err, errSilent) && ctx.Err() == nil {
 		s.pool.preferNextAddress(conn.route)
 	}

@@ -100,7 +100,7 @@ export const mutants: readonly GoMutant[] = [
     'poll+a.claim.patience',
     'poll+3*a.claim.patience',
   ]),
-  mutant('ignores Retry-After', 'own waiters behind a rate limit', ['call.go', 't.throttle.wait(ctx)', '']),
+  mutant('ignores Retry-After', 'own waiters behind a rate limit', ['call.go', 'c.throttle.wait(ctx)', '']),
   mutant('ends a campaign despite RetryDenied', 'key that arrives late', [
     'supervisor.go',
     'o.retryDenied && ',
