@@ -13,9 +13,9 @@ import (
 const (
 	// A fleet loses its sessions together, so even the first reopening has jitter. The delay
 	// doubles while each loss follows the previous one within stableSession.
-	reopenDelayMin = 250 * time.Millisecond
-	reopenDelayMax = 4 * time.Second
-	stableSession  = 10 * time.Second
+	reopenBackoffFirst = 250 * time.Millisecond
+	reopenBackoffLast  = 4 * time.Second
+	stableSession      = 10 * time.Second
 	// slowJoin is how long a process waits for its member lock before it says so.
 	slowJoin = time.Second
 	// lossCheckTimeout is how long an outage may delay the check for an unreported loss.
@@ -77,7 +77,7 @@ func (r *reopener) runRound(ctx context.Context) (round, error) {
 		r.previous = nil
 	}
 	if r.losses > 0 {
-		sleep(ctx, backoff(r.losses-1, reopenDelayMin, reopenDelayMax))
+		sleep(ctx, backoff(r.losses-1, reopenBackoffFirst, reopenBackoffLast))
 	}
 	s, err := r.open(ctx)
 	if err != nil {

@@ -110,7 +110,7 @@ func TestTheLossOfTheMemberLockStopsAllHoldersAndKeepsTheirLocks(t *testing.T) {
 		wantEqual(t, "held", m.held(), 3)
 		m.session(1)
 		wantErr(t, finish(), ErrLost)
-		pass(reopenDelayMin)
+		pass(reopenBackoffFirst)
 		wantEqual(t, "session", m.session(2).ID(), "s-2")
 		wantEqual(t, "held", m.held(), 1)
 		wantText(t, string(last(m.cluster.received("acquire")).body), `"metadata":{"state":"starting"}`)
@@ -175,7 +175,7 @@ func TestWorkThatReturnsBeforeItsLossIsReportedIsRepeated(t *testing.T) {
 				m.join()
 				lose(m)
 				m.returns(nil)
-				pass(reopenDelayMin)
+				pass(reopenBackoffFirst)
 				m.session(2)
 				wantEqual(t, "losses", m.logged("was lost"), 1)
 			})
@@ -184,14 +184,14 @@ func TestWorkThatReturnsBeforeItsLossIsReportedIsRepeated(t *testing.T) {
 }
 
 func TestWorkThatClosesItsSessionWhileALossIsAnnouncedIsRepeated(t *testing.T) {
-	simulateMember(t, func(t *testing.T, m *member) {
+	simulateMember(t, func(_ *testing.T, m *member) {
 		lock := m.join().Member()
 		// The goroutine that has found the loss is preempted before it tells the session.
 		loss := lock.grant.lostError("broken", "as scripted")
 		lock.update(func(s *lockState) { s.loss = loss })
 		lock.stopWork(loss)
 		m.steps <- (*Session).Close
-		pass(reopenDelayMin)
+		pass(reopenBackoffFirst)
 		m.session(2)
 	})
 }
@@ -212,10 +212,10 @@ func TestLossesInQuickSuccessionBackOff(t *testing.T) {
 		for range 7 {
 			delays = append(delays, delayOfLoss())
 		}
-		wantEqual(t, "the first delay is short", delays[0] >= reopenDelayMin/2 && delays[0] <= reopenDelayMin, true)
-		wantEqual(t, "the last delay is long", delays[6] >= reopenDelayMax/2 && delays[6] <= reopenDelayMax, true)
+		wantEqual(t, "the first delay is short", delays[0] >= reopenBackoffFirst/2 && delays[0] <= reopenBackoffFirst, true)
+		wantEqual(t, "the last delay is long", delays[6] >= reopenBackoffLast/2 && delays[6] <= reopenBackoffLast, true)
 		pass(stableSession)
-		wantEqual(t, "the backoff starts over", delayOfLoss() <= reopenDelayMin, true)
+		wantEqual(t, "the backoff starts over", delayOfLoss() <= reopenBackoffFirst, true)
 	})
 }
 
@@ -289,7 +289,7 @@ func TestWorkThatClosesItsSessionEndsTheCallUnlessALossCameFirst(t *testing.T) {
 		m.join()
 		m.revoke()
 		m.steps <- (*Session).Close
-		pass(reopenDelayMin)
+		pass(reopenBackoffFirst)
 		m.session(2)
 		m.steps <- func(s *Session) error { return errors.Join(s.Close(), errFlush) }
 		wantErr(t, <-m.ended, errFlush)
