@@ -1,13 +1,18 @@
 // Tunes V8's garbage collector for a node's process.
 import { PerformanceObserver } from 'node:perf_hooks'
-import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 /**
- * How much a large heap may grow before a full collection; by default V8 lets it grow fourfold. The defaults assume
- * that objects die young or live forever. A node holds millions of objects, and serves thousands of calls per second
- * whose objects live just long enough to be promoted.
+ * How much the heap may grow before a full collection: by half, within these bounds. By default V8 lets it grow fourfold,
+ * which assumes that objects die young or live forever. A node holds millions of objects, and serves thousands of calls
+ * per second whose objects live just long enough to be promoted.
  */
-const growthBytes = 96 * 2 ** 20
+const growth = { share: 0.5, bytesMin: 32 * 2 ** 20, bytesMax: 96 * 2 ** 20 }
+/**
+ * V8 doubles both halves of the young generation, up to 64 MiB each, for as long as objects survive, as those of a growing
+ * table do. The flag for that maximum works only on the command line, so the node turns the doubling off at this size.
+ */
+const semiSpaceBytesMax = 8 * 2 ** 20
 /**
  * The V8 of Node.js 20 schedules marking tasks on the main thread so that a full collection takes half a second. With a
  * larger heap than this it falls behind, and the tasks stall the event loop. Without them background threads do most of
@@ -22,9 +27,8 @@ let expectedHeapBytes = 0
 let collections: PerformanceObserver | null = null
 
 /**
- * Makes V8 run a full collection whenever the heap has grown by `growthBytes`. Call before the heap fills, but after
- * modules and threads have been loaded: once a flag has changed, V8 rejects the code cache of Node.js's own modules,
- * and they take three times as long to load.
+ * Bounds the growth of both generations of the heap. Call before the heap fills, but after modules and threads have been
+ * loaded: once a flag has changed, V8 rejects all cached code, and Node.js's own modules take three times as long to load.
  */
 export function limitHeapGrowth(): void {
   planNextCollection()
@@ -41,12 +45,20 @@ export function expectRecords(count: number): void {
   planNextCollection()
 }
 
-/** V8 reads these flags during a full collection. Those are unpredictable, so every collection updates them. */
+/** V8 reads these flags during a collection, so every collection updates them for the next. */
 function planNextCollection(): void {
   const usedBytes = getHeapStatistics().used_heap_size
+  const growthBytes = Math.min(Math.max(growth.share * usedBytes, growth.bytesMin), growth.bytesMax)
   const percent = Math.ceil((100 * Math.max(growthBytes, expectedHeapBytes - usedBytes)) / usedBytes)
   setFlagsFromString(`--heap-growing-percent=${percent}`)
   setFlagsFromString(usedBytes > largeHeapBytes ? '--no-incremental-marking-task' : '--incremental-marking-task')
+  setFlagsFromString(`--semi-space-growth-factor=${mayDoubleSemiSpaces() ? 2 : 1}`)
+}
+
+/** V8 reports a little less than the capacity, and shrinks an idle node's semi-spaces to any size, so this rounds. */
+function mayDoubleSemiSpaces(): boolean {
+  const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')
+  return young === undefined || 1.5 * (young.space_used_size + young.space_available_size) < semiSpaceBytesMax
 }
 
 /**
