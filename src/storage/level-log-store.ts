@@ -37,7 +37,7 @@ export interface LevelLogOptions {
   readonly observer?: DirectoryObserver
 }
 
-const defaults: LevelLogOptions = { writeBufferBytes: 32 * 1024 * 1024, firstIndex: asIndex(1) }
+const defaults: LevelLogOptions = { writeBufferBytes: 4 * 1024 * 1024, firstIndex: asIndex(1) }
 
 /**
  * Opens the log, creating its directory and any missing parents if necessary. Throws DamagedError, LockedError if

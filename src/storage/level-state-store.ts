@@ -57,7 +57,7 @@ export interface LevelStateOptions {
   readonly preloading?: PreloadOptions
 }
 
-const writeBufferBytesDefault = 32 * 1024 * 1024
+const writeBufferBytesDefault = 4 * 1024 * 1024
 /** How much of a received snapshot is verified in one turn of the event loop. */
 const chunkBytes = 256 * 1024
 const digestModulus = 2 ** 48
