@@ -1,6 +1,7 @@
 // Assembles and starts a node. It reads the configuration, and then builds the stores, the node, the service and the HTTP
 // server. The client port opens before the node contacts its peers, and reports that it is not ready until then.
 // server/lifecycle.ts handles the signals and the shutdown.
+import { flushCompileCache } from 'node:module'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { loadJose } from './access/jose.ts'
@@ -147,6 +148,8 @@ async function assemble(lifecycle: Lifecycle): Promise<NodeParts> {
   const server = await serveHttp(service, config, addresses, httpTls)
   const redis = await serveRedis(service, config, addresses, httpTls)
   if (config.noBootstrap && node.bootstrapRecord === null) log.warn(whyNotReady(node))
+  // Node.js would otherwise keep the new entries in memory until the process exits, and lose them in a crash.
+  flushCompileCache()
   limitHeapGrowth()
   node.start(() => {
     disablePretenuring()

@@ -10,7 +10,7 @@ const unneeded = [
   /\.(map|[cm]?ts|cc|gyp)$/,
   /^build\/(src\/testing|bundled\/local|bundled\/lib\/testing\.mjs)$/,
   // These may be for another Node.js.
-  /^build\/bundled\/cli\/.*\.cache$/,
+  /^build\/bundled\/(cli|node)\/.*\.cache$/,
   // This page is for contributors, and its links need the source tree.
   /^src\/console\/README\.md$/,
   new RegExp(`/prebuilds/(?!${process.platform}-${process.arch})`),

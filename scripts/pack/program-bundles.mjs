@@ -111,6 +111,7 @@ export function restoreClassNames(text) {
 function bundleNode() {
   const entryPoints = {
     start: 'src/start.ts',
+    'compile-cache': 'src/server/compile-cache.ts',
     'preload-worker': 'src/storage/preload-worker.ts',
   }
   const options = { entryPoints, sourcemap: true, sourcesContent: false }

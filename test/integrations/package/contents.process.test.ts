@@ -21,7 +21,7 @@ t.test('the tarball includes all exports, commands and types', async (t) => {
   )
   t.ok(packed.has('build/src/main.js'), 'services start this file')
   t.ok(packed.has('build/src/cli/main.js'), 'scripts start this file')
-  t.notMatch(listing, /\.cache$/m, 'a code cache fits only the Node.js that made it')
+  t.notMatch(listing, /\.cache(\/|$)/m, 'a code cache fits only the Node.js that made it')
   t.same(
     ['cli', 'console', 'lua', 'node', 'swagger-ui'].filter((name) => !packed.has(`build/bundled/${name}/LICENSES.txt`)),
     [],
