@@ -9,7 +9,7 @@ async function namesIn(locks: AsyncIterable<LockSummary>): Promise<string[]> {
 }
 
 /** One more than fits on a page. */
-const many = Array.from({ length: 101 }, (_, index) => `many/${String(index).padStart(3, '0')}`)
+const many = Array.from({ length: 1001 }, (_, index) => `many/${String(index).padStart(4, '0')}`)
 
 t.test('listLocks() yields the locks with a prefix in order, with their holders and queue lengths', async (t) => {
   const { client, other, queued } = await startWorld(t)
@@ -28,7 +28,8 @@ t.test('listLocks() yields the locks with a prefix in order, with their holders 
 
 t.test('listLocks() fetches pages on demand, and throws instead of ending early', async (t) => {
   const { client, sent } = await startWorld(t)
-  for (const names of [many.slice(0, 64), [...many.slice(64), 'other']]) await client.acquireAll(names)
+  await client.acquire('other')
+  for (let from = 0; from < many.length; from += 64) await client.acquireAll(many.slice(from, from + 64))
   t.same(await namesIn(client.listLocks('many/')), many)
 
   const abort = new AbortController()
