@@ -7,6 +7,7 @@ from unittest import mock
 import pytest
 
 from holdfast._base.block_stack import BlockStack
+from holdfast._base.cancellation import Cancellation
 from holdfast._leases.claim import Claim
 from holdfast._leases.tracking.submissions import unfinished_work
 from holdfast._recipes.worker import WorkClaim, Worker
@@ -94,6 +95,20 @@ def test_a_partition_starts_without_a_look_at_all_the_others(client, name, spy):
     with mock.patch.object(Worker, "_start_work", counting_start), client.partitions(name, 50, work):
         until(lambda: len(started) == 50)
     assert sum(counts) <= 2 * 50
+
+
+@pytest.mark.parametrize("order", [list, reversed])
+def test_a_stopping_worker_finds_its_last_work_in_linear_time(client, name, order):
+    worker = client._partition_worker(name, 100, {})
+    worker.close()
+    worker._claims = claims = [mock.Mock(**{"has_work_ended.return_value": False}) for _ in range(100)]
+    worker.handover_calls = Cancellation()
+    for claim in order(claims):
+        assert not worker.handover_calls.is_canceled
+        claim.has_work_ended.return_value = True
+        worker._leave_if_idle()
+    assert worker.handover_calls.is_canceled
+    assert sum(claim.has_work_ended.call_count for claim in claims) <= 300
 
 
 def test_a_worker_forgets_the_calls_that_have_ended(client, name):

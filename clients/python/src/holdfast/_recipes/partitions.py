@@ -5,6 +5,7 @@ names a token there after its work has returned, and never uses it again.
 """
 
 import functools
+import itertools
 import math
 import threading
 from dataclasses import dataclass, field
@@ -191,6 +192,8 @@ class PartitionWorker(Worker[PartitionClaim]):
         self._healthy_after: float = fields.get("healthyAfterMs", max(180, 32 * self._retry_delay) * 1000) / 1000
         # The failures by partition, the oldest first. They outlive moves and sessions.
         self._failures: dict[str, Failure] = {}
+        # The index of the claim at which `_has_work` has last found work.
+        self._search_start = 0
 
     def _attend(self) -> None:
         failures = 0
@@ -372,9 +375,19 @@ class PartitionWorker(Worker[PartitionClaim]):
 
     def _leave_if_idle(self) -> None:
         # Closing the session releases everything, so a worker without work need not wait for its last heartbeat.
-        # The oldest work is stopped first, so a search from that end would take quadratic time during a shutdown.
-        if self.is_stopping() and all(each.has_work_ended() for each in reversed(self._claims)):
+        if self.is_stopping() and not self.handover_calls.is_canceled and not self._has_work():
             self.handover_calls.cancel()
+
+    def _has_work(self) -> bool:
+        """Continues the previous search. Starting at either end would take quadratic time during some shutdowns."""
+        claims = self._claims
+        count = len(claims)
+        start = min(self._search_start, count)
+        for index in itertools.chain(range(start, count), range(start)):
+            if not claims[index].has_work_ended():
+                self._search_start = index
+                return True
+        return False
 
     def _end_session(self, session: Session) -> None:
         session.stop_at = -math.inf
