@@ -23,6 +23,7 @@ import { HeldLease } from './held-lease.ts'
 import type { LeaseEnd, LeaseEvents } from './held-lease.ts'
 import { releaseLost } from './lost-release.ts'
 import type { LeaseHandle } from './renewal/lease-manager.ts'
+import type { RunningWork } from './running-work.ts'
 import { checkOptions, checkOptionsAfter } from '../settings/option-table.ts'
 import { warn } from '../runtime/report.ts'
 import type { AttemptReport } from '../calls/run-outcome.ts'
@@ -47,6 +48,8 @@ export interface LockReleaseOptions extends EndOptions {
 export interface LockKeeper {
   /** The ID of the lock's session; undefined if the lock has its own TTL. */
   readonly session: string | undefined
+  /** The running work of the lock's session. */
+  readonly sessionWork?: Set<RunningWork>
   hold(events: LeaseEvents, validity: Validity): LeaseHandle
   /** Whether the lock would stay alive after a release that no node confirmed. */
   isAlive(): boolean
@@ -121,6 +124,10 @@ export class HeldLock extends HeldLease implements ClientLock, OpenResource {
     context.ownLocks.add(this)
     this.renewBy((events) => keeper.hold(events, validity))
     this.#maxHoldLimit = this.#limitHoldTime(grant)
+  }
+
+  get sessionWork(): Set<RunningWork> | undefined {
+    return this.#keeper.sessionWork
   }
 
   protected get subject(): LeaseSubject {

@@ -6,7 +6,12 @@ import { warn } from '../runtime/report.ts'
 import { Stopper, whenAborted } from '../runtime/stop-signal.ts'
 import type { NamedLease } from './held-lease.ts'
 
-type Locks = readonly [NamedLease, ...NamedLease[]]
+interface WorkLease extends NamedLease {
+  /** The running work of the lease's session; undefined for a lock with its own TTL. */
+  readonly sessionWork: Set<RunningWork> | undefined
+}
+
+type Locks = readonly [WorkLease, ...NamedLease[]]
 
 /** The public methods that wait for work, as messages name them. */
 export type WaitingMethod = 'close' | 'resign'
@@ -30,11 +35,12 @@ export class RunningWork {
   readonly #stopped = new Stopper()
   #isGivenUp = false
 
-  /** The work is listed in `registry` until `finish` is called. */
+  /** The work is listed in `registry`, and in the session of its locks, until `finish` is called. */
   constructor(registry: TransientSet<RunningWork>, locks: Locks) {
     this.locks = locks
     this.#registry = registry
     registry.add(this)
+    locks[0].sessionWork?.add(this)
   }
 
   get isRunning(): boolean {
@@ -61,6 +67,7 @@ export class RunningWork {
     if (!this.isRunning) return
     this.#returned.stop()
     this.#registry.delete(this)
+    this.locks[0].sessionWork?.delete(this)
     this.#stopped.stop()
   }
 

@@ -81,8 +81,8 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
   readonly #context: ClientContext
   readonly #scope = new Scope()
   readonly #locks = new Set<HeldLock>()
-  /** Also has the locks that have ended, whose work may still be running. */
-  readonly #granted = new WeakSet<HeldLease>()
+  /** The work in the session and under its locks, also under those that have ended. */
+  readonly #runningWork = new Set<RunningWork>()
   /** The work of `withLock`, `withLocks`, `lead` and `runInSession`, which must end before the session is closed. */
   readonly #work = new Set<OpenResource>()
   readonly #isDedicated: boolean
@@ -167,6 +167,10 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
 
   get name(): string {
     return this.id
+  }
+
+  get sessionWork(): Set<RunningWork> {
+    return this.#runningWork
   }
 
   protected get subject(): LeaseSubject {
@@ -319,7 +323,6 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
       const hold = (grant: GrantInfo): HeldLock => {
         const held = new HeldLock(context, grant, validity, this.#keeper(onLost))
         this.#locks.add(held)
-        this.#granted.add(held)
         if (this.#isDedicated) context.resources.add(held)
         this.#taken.watch(held, onLost)
         return held
@@ -379,7 +382,7 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
 
   /** Resolves when all work in the session except `outer` has returned, however long that takes, and has ended its locks. */
   async whenInnerWorkEnded(outer: RunningWork): Promise<void> {
-    const inner = this.#runningWork().filter((work) => work !== outer)
+    const inner = [...this.#runningWork].filter((work) => work !== outer)
     await Promise.all(inner.map((each) => each.whenReturned()))
     const locks = [...this.#work].filter(({ what }) => what === 'lock')
     await Promise.allSettled(locks.map((work) => work.end(this.#closedError(), {})))
@@ -424,7 +427,7 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
     if (this.#work.size === 0 || resources.closed.aborted) return this.#finishClose(options)
     this.#interrupt(this.#closedError)
     const { wait, result } = (this.#closing ??= this.#closeAfterWork(options))
-    const callers = callingWork().filter((work) => this.#isOwn(work))
+    const callers = callingWork().filter((work) => this.#runningWork.has(work))
     const limited = wait.limit(result, options, callers)
     if (callers.length === 0) return limited
     wait.silence()
@@ -442,7 +445,7 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
     const { environment, options: defaults } = this.#context
     const wait = new HolderWait(environment)
     const result = wait
-      .awaitHolders({ work: this.#runningWork(), locks: [] }, graceOf(options.timeoutMs, defaults))
+      .awaitHolders({ work: [...this.#runningWork], locks: [] }, graceOf(options.timeoutMs, defaults))
       .then(() => this.#closeAfterReleases(options))
       .finally(() => (this.#closing = null))
     return { wait, result }
@@ -474,7 +477,7 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
    */
   async #releaseLost({ signal, timeoutMs = Infinity }: EndOptions): Promise<void> {
     const context = this.#context
-    this.#lostRelease ??= Promise.all(this.#runningWork().map((work) => work.whenReturned())).then(async () => {
+    this.#lostRelease ??= Promise.all([...this.#runningWork].map((work) => work.whenReturned())).then(async () => {
       this.#isLostReleased = await releaseLost(context, Infinity, (options) => this.#sendClose(options))
     })
     const delayMs = Math.min(timeoutMs, lostReleaseMs)
@@ -492,14 +495,6 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
   #closeResult(): CloseResult {
     const isReleased = this.state === 'released' || this.#isLostReleased
     return { unconfirmed: isReleased ? [] : [{ what: 'session', name: this.id }] }
-  }
-
-  #runningWork(): readonly RunningWork[] {
-    return [...this.#context.runningWork].filter((work) => this.#isOwn(work))
-  }
-
-  #isOwn({ locks: [first] }: RunningWork): boolean {
-    return first === this || this.#granted.has(first)
   }
 
   #closeNow(why: () => HoldfastError, options: EndOptions): Promise<void> {
@@ -573,6 +568,7 @@ export class HeldSession extends HeldLease implements LockSession, OpenResource 
   #keeper(onLost: OnLost): LockKeeper {
     return {
       session: this.id,
+      sessionWork: this.#runningWork,
       hold: (_, granted) => {
         // From the first grant on, losing the session triggers the lock's `onLost`.
         if (this.#isWaiting)
