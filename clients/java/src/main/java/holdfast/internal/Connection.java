@@ -10,7 +10,6 @@ import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.Socket;
 import java.util.Map;
-import java.util.TreeMap;
 import org.apache.hc.core5.http.ClassicHttpResponse;
 import org.apache.hc.core5.http.Header;
 import org.apache.hc.core5.http.HttpEntity;
@@ -84,7 +83,7 @@ final class Connection implements AutoCloseable {
   HttpReply exchange(String method, String path, Map<String, String> headers, @Nullable Json body)
       throws IOException {
     ClassicHttpResponse response = send(method, path, headers, body);
-    byte[] content = contentOf(response).readNBytes(BODY_BYTES_MAX);
+    byte[] content = readBody(response);
     if (content.length == BODY_BYTES_MAX) {
       throw new ResponseTooLargeException(response.getCode(), BODY_BYTES_MAX);
     }
@@ -168,13 +167,23 @@ final class Connection implements AutoCloseable {
     return response;
   }
 
+  /** Uses the declared length, because the JDK would otherwise allocate 16 KiB for each body. */
+  private static byte[] readBody(ClassicHttpResponse response) throws IOException {
+    HttpEntity entity = response.getEntity();
+    long length = entity == null ? 0 : entity.getContentLength();
+    int bytesMax = length < 0 ? BODY_BYTES_MAX : (int) Math.min(length, BODY_BYTES_MAX);
+    return contentOf(response).readNBytes(bytesMax);
+  }
+
   private static HttpReply toReply(ClassicHttpResponse response, byte[] content) {
-    Map<String, String> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
-    for (Header header : response.getHeaders()) {
-      headers.put(header.getName(), header.getValue());
-    }
     String text = new String(content, UTF_8);
-    return new HttpReply(response.getCode(), headers, text, Json.parse(text));
+    return new HttpReply(
+        response.getCode(), name -> headerOf(response, name), text, Json.parse(text));
+  }
+
+  private static String headerOf(ClassicHttpResponse response, String name) {
+    Header header = response.getLastHeader(name);
+    return header == null ? "" : header.getValue();
   }
 
   private static InputStream contentOf(ClassicHttpResponse response) throws IOException {

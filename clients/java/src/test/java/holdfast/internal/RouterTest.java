@@ -43,7 +43,7 @@ class RouterTest {
             members);
     return router.learn(
         Endpoint.parseAll(source, /* hasCa= */ false, /* secret= */ "").getFirst(),
-        new HttpReply(200, headers, "", new Json()));
+        new HttpReply(200, name -> headers.getOrDefault(name, ""), "", new Json()));
   }
 
   @ParameterizedTest
