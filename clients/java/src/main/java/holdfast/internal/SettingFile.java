@@ -61,7 +61,7 @@ final class SettingFile {
       if (text.contains("\0")) {
         throw new CharacterCodingException();
       }
-      return text.replaceFirst("^\uFEFF", "");
+      return text.startsWith("\uFEFF") ? text.substring(1) : text;
     } catch (CharacterCodingException _) {
       throw invalid(
           "it is not valid UTF-8: save it as UTF-8 text, not as UTF-16, Latin-1 or a binary format");
