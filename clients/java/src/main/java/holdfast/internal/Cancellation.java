@@ -1,8 +1,6 @@
 package holdfast.internal;
 
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentSkipListMap;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
@@ -14,9 +12,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class Cancellation {
   private final AtomicReference<@Nullable StopReason> reason = new AtomicReference<>();
-  private final ConcurrentSkipListMap<Long, Consumer<StopReason>> listeners =
-      new ConcurrentSkipListMap<>();
-  private final AtomicLong sequence = new AtomicLong();
+  private final Registry<Consumer<StopReason>> listeners = new Registry<>();
 
   void cancel(StopReason why) {
     if (reason.compareAndSet(null, why)) {
@@ -29,14 +25,16 @@ final class Cancellation {
    */
   private void notifyListeners(StopReason why) {
     Consumer<StopReason> listener = null;
-    while (listener != null || !listeners.isEmpty()) {
+    while (true) {
       try {
         if (listener != null) {
           listener.accept(why);
           listener = null;
         }
-        var first = listeners.firstEntry();
-        listener = first == null ? null : listeners.remove(first.getKey());
+        listener = listeners.takeFirst();
+        if (listener == null) {
+          return;
+        }
       } catch (OutOfMemoryError _) {
         LockSupport.parkNanos(EventLoop.PAUSE_AFTER_FAILURE_NANOS);
       }
@@ -45,13 +43,12 @@ final class Cancellation {
 
   /** Calls the listener once, and immediately if the signal has already fired. */
   Registration onCancel(Consumer<StopReason> listener) {
-    long key = sequence.incrementAndGet();
-    listeners.put(key, listener);
+    var entry = listeners.add(listener);
     StopReason why = reason.get();
-    if (why != null && listeners.remove(key) != null) {
+    if (why != null && entry.take() != null) {
       listener.accept(why);
     }
-    return () -> listeners.remove(key);
+    return entry;
   }
 
   /** Closes a registration when the signal fires. */

@@ -3,9 +3,7 @@ package holdfast.internal;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -59,8 +57,7 @@ final class Monitor implements NoticeStream.Handler {
   private final EventLoop loop;
   private final Leases leases;
   private final boolean hasListener;
-  private final ConcurrentSkipListMap<Long, User> users = new ConcurrentSkipListMap<>();
-  private final AtomicLong sequence = new AtomicLong();
+  private final Registry<User> users = new Registry<>();
 
   /** The endpoints whose streams have failed, which are tried last. */
   private final Set<Pool> failed = new HashSet<>();
@@ -105,10 +102,7 @@ final class Monitor implements NoticeStream.Handler {
 
   /** Counts a wait or a lease until the result is closed. */
   Registration addUser(long since) {
-    long key = sequence.incrementAndGet();
-    Registration use = () -> users.remove(key);
-    users.put(key, new User(since, router.leader()));
-    return use;
+    return users.add(new User(since, router.leader()));
   }
 
   /** Returns whether a stream is open or being opened. */
@@ -171,15 +165,15 @@ final class Monitor implements NoticeStream.Handler {
   private void review() {
     timer.close();
     long now = clock.now();
-    var oldest = users.firstEntry();
-    long neededInMs = oldest == null ? NEVER : oldest.getValue().since() + CONNECT_AFTER_MS - now;
+    User oldest = users.first();
+    long neededInMs = oldest == null ? NEVER : oldest.since() + CONNECT_AFTER_MS - now;
     timer =
         loop.schedule(
             neededInMs > 0 ? Math.min(neededInMs, REVIEW_INTERVAL_MS) : REVIEW_INTERVAL_MS,
             this::review);
     if (oldest != null && neededInMs <= 0) {
       if (now >= neededUntil) {
-        leader = oldest.getValue().leader(); // The leader may have failed since then.
+        leader = oldest.leader(); // The leader may have failed since then.
       }
       neededUntil = now + DISCONNECT_AFTER_MS;
     }

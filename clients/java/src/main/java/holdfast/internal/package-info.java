@@ -25,7 +25,7 @@
  *       ExtraHeaders, Metadata, Names, Option, PrivateKeys, Reloader, SettingFile, Settings,
  *       SuppliedKey, Tls
  *   <li>Base: Activities, Backoff, Cancellation, Causes, Clock, EventLoop, Json, ListenerQueue,
- *       Log, Mailbox, Printable, Priority, Registration, StopReason, Threads, Waits
+ *       Log, Mailbox, Printable, Priority, Registration, Registry, StopReason, Threads, Waits
  * </ol>
  *
  * <p>Gson parses JSON, and HttpCore reads and writes HTTP messages. Only {@code Json} and {@code
