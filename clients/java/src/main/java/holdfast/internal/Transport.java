@@ -71,15 +71,13 @@ final class Transport {
   Call send(Request request, long timeoutMs) {
     request.noteCaller();
     var call = new Call(this, request, clock.now() + timeoutMs, sequence.incrementAndGet());
-    threads
-        .loop()
-        .execute(() -> {
-          if (closed.isCanceled()) {
-            call.fail(StopReason.CLOSED.toException());
-          } else {
-            call.enqueue(laneFor(request));
-          }
-        });
+    threads.executeBeforeRequest(() -> {
+      if (closed.isCanceled()) {
+        call.fail(StopReason.CLOSED.toException());
+      } else {
+        call.enqueue(laneFor(request));
+      }
+    });
     return call;
   }
 
