@@ -6,7 +6,6 @@ import holdfast.LockLostException;
 import holdfast.internal.Metadata;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
@@ -16,10 +15,7 @@ import org.jspecify.annotations.Nullable;
  * callbacks in the thread that stops it. Like a real lock, it rejects invalid metadata, and any
  * update after a loss or a release.
  */
-public class StubLock implements HeldLock {
-  /** Fires when the work must stop. The lock may still be held. */
-  final StubSignal stop = new StubSignal();
-
+public class StubLock extends StubHolder implements HeldLock {
   /** Fires when the lock is lost or released. */
   private final StubSignal end = new StubSignal();
 
@@ -37,11 +33,6 @@ public class StubLock implements HeldLock {
   /** Loses the lock with the cause {@code revoked}, which tells the work to stop. */
   public void lose() {
     end(() -> new LockLostException(lockName, "revoked", "the test has revoked it"));
-  }
-
-  /** Tells the work to stop, as closing the client does. */
-  public void stop() {
-    stop.fire(StubSignal.STOPPED);
   }
 
   /** Returns whether {@link #close} was called. */
@@ -78,26 +69,6 @@ public class StubLock implements HeldLock {
   public void setMetadata(Map<String, ?> fields) {
     Metadata replacement = Metadata.of(fields);
     changeMetadata(_ -> replacement);
-  }
-
-  @Override
-  public boolean isActive() {
-    return stop.isActive();
-  }
-
-  @Override
-  public void ensureActive() {
-    stop.ensureActive();
-  }
-
-  @Override
-  public void awaitStop() throws InterruptedException {
-    stop.awaitStop();
-  }
-
-  @Override
-  public void onStop(Consumer<? super HoldfastException> callback) {
-    stop.onStop(callback);
   }
 
   @Override

@@ -16,7 +16,6 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.Consumer;
 import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 
@@ -28,11 +27,9 @@ import org.jspecify.annotations.Nullable;
  * one term in a thread of its own, and its {@link holdfast.Worker#await} throws if that work has
  * failed.
  */
-public final class StubSession implements HoldfastSession {
+public final class StubSession extends StubHolder implements HoldfastSession {
   private static final String ID = "s-1";
   private static final String DETAIL = "the test has revoked it";
-
-  final StubSignal stop = new StubSignal();
 
   private final List<StubLock> locks = new ArrayList<>();
   private final @Nullable StubLock member;
@@ -62,11 +59,6 @@ public final class StubSession implements HoldfastSession {
       lock.end(() -> new LockLostException(lock.lockName(), "revoked", detail, ID));
     }
     stop.fire(StubSession::newLoss);
-  }
-
-  /** Tells all work in the session to stop, as closing the client does. */
-  public void stop() {
-    stop.fire(StubSignal.STOPPED);
   }
 
   /** Returns whether {@link #close} was called. */
@@ -127,23 +119,13 @@ public final class StubSession implements HoldfastSession {
 
   @Override
   public boolean isActive() {
-    return !isLost && stop.isActive();
+    return !isLost && super.isActive();
   }
 
   @Override
   public void ensureActive() {
     throwIfLost();
-    stop.ensureActive();
-  }
-
-  @Override
-  public void awaitStop() throws InterruptedException {
-    stop.awaitStop();
-  }
-
-  @Override
-  public void onStop(Consumer<? super HoldfastException> callback) {
-    stop.onStop(callback);
+    super.ensureActive();
   }
 
   @Override
