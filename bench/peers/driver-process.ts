@@ -89,6 +89,12 @@ export function installDrivers(used: readonly BuiltLibrary[]): void {
       installProgram({ kind: 'driver', language }, build)
 }
 
+/** A driver reads its input only between loads, so one whose cluster is gone would retry forever. */
+const running = new Set<ProgramProcess>()
+process.once('exit', () => {
+  for (const child of running) child.kill()
+})
+
 export class DriverProcess implements Disposable {
   readonly #library: Library
   readonly #child: ProgramProcess
@@ -98,6 +104,7 @@ export class DriverProcess implements Disposable {
   constructor(library: Library, addresses: readonly string[], options: ProgramOptions = {}) {
     this.#library = library
     this.#child = startProgram({ kind: 'driver', language: library.language }, [library.id, ...addresses], options)
+    running.add(this.#child)
     // If the process has exited, `run` reports that instead of the failed write.
     this.#child.stdin.on('error', () => {})
     this.#results = createInterface(this.#child.stdout)[Symbol.asyncIterator]()
@@ -125,6 +132,7 @@ export class DriverProcess implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    running.delete(this.#child)
     this.#child.kill()
   }
 }
