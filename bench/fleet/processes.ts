@@ -26,7 +26,8 @@ const runtimeFlags: Readonly<Record<Language, readonly string[]>> = {
   Python: [],
   Go: [],
   // The default heaps would not fit into memory, and the optimizing compilers would occupy the cores for minutes.
-  Java: ['-Xmx64m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'],
+  // With the lower thresholds, the CPU time per pair settles after about 300 pairs instead of several thousand.
+  Java: ['-Xmx64m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-XX:CompileThresholdScaling=0.1'],
 }
 
 export class Fleet implements Disposable {
