@@ -1,5 +1,5 @@
 // Makes V8 optimize a function after about a hundred calls instead of thousands, while the node has time to spare. A quiet
-// node runs its hottest code 13 times per second, and would otherwise use about 40 % more CPU time in its first minutes.
+// node runs its hottest code 13 times per second, and would otherwise use about a quarter more CPU time in its first minutes.
 //
 // A burst makes thousands of functions due at once. Where CPU time is short, V8's four compiler threads would then take
 // three quarters of it from the event loop, for long enough to cost elections and leases (L5).
