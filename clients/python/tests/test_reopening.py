@@ -122,6 +122,21 @@ def test_closing_the_client_ends_the_calls_that_wait_for_their_turn_to_open(serv
     assert [call.thread.result(TIMEOUT) for call in calls] == [None] * 12
 
 
+def test_sessions_that_keep_failing_to_open_let_the_others_have_a_turn(serve, url, no_background_calls):
+    def respond(request):
+        if b"doomed" in request.content:
+            request.reject(410, "session_ended")
+        else:
+            request.forward(url)
+
+    node = serve(respond)
+    with holdfast.Client(node.url, ttl=TTL) as client:
+        for _ in range(8):
+            Call(client, owner="doomed")
+        until(lambda: len(client._process.transport.reopenings._slots._queue) == 8)
+        Call(client).finish()
+
+
 def test_members_that_wait_for_their_lock_keep_no_other_session_from_opening(client, operator, name):
     operator.acquire(name)
     for _ in range(12):

@@ -78,18 +78,22 @@ class SessionProtocol(LeaseProtocol):
         until = now() + session.wait + session.timeout
         while not session.grant:
             try:
-                response = self._call(opening_request(session.fields), until)
-                session.id = response.body["session"]
-                session.cluster = response.cluster
-                self._interest.names = [session.id]
-                self._begin_lease(response, until)
-                session.grant = response.body
+                self._request_session(until)
             except LockLost:
                 # The response was lost or late. That session has no locks, so it can be left to expire.
                 if now() >= until:
                     raise
         logger.debug("opened %s", session.subject)
         session.advance(ProtocolState.HOLDING)
+
+    def _request_session(self, until: float) -> None:
+        session = self._session
+        response = self._call(opening_request(session.fields), until)
+        session.id = response.body["session"]
+        session.cluster = response.cluster
+        self._interest.names = [session.id]
+        self._begin_lease(response, until)
+        session.grant = response.body
 
     # Renewing.
 

@@ -270,9 +270,10 @@ class _WorkProtocol(MemberProtocol):
 
 
 class _ReopeningProtocol(SessionProtocol):
-    def _open(self) -> None:
-        with self._transport.reopenings.entered(math.inf, self._session.work_calls):
-            super()._open()
+    def _request_session(self, until: float) -> None:
+        """Each request queues anew, because a session whose TTL is too short for a slow network never opens."""
+        with self._transport.reopenings.entered(until, self._session.work_calls):
+            super()._request_session(until)
 
     def _outlast_lost_work(self, limit: float) -> bool:
         """The next work must not overlap with this one, so only threads that may be unrelated get a limit."""
