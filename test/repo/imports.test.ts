@@ -51,7 +51,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
     values: ['tls/flags.ts', 'tls/certificates.ts', 'access', 'storage', 'codec', 'raft', 'lockfsm', 'node'],
     types: ['http/server.ts', 'redis/server.ts', 'telemetry/log.ts'],
   },
-  'main.ts': { types: ['start.ts'] },
+  'main.ts': { types: ['start.ts', 'server/compile-cache.ts'] },
   'start.ts': {
     values: ['server', 'http', 'service', 'telemetry', 'node', 'storage', 'codec', 'lockfsm', 'raft', 'tls', 'access'],
     types: ['redis/server.ts'],
