@@ -51,7 +51,9 @@ function loadWorker(): () => Worker {
   const program = readFileSync(packageFile('build/bundled/node/cron-worker.js'), 'utf8')
   return () => {
     const { code, options } = prepareThreadSource(program)
-    return new Worker(code, { ...options, resourceLimits })
+    // Node.js keeps a compile cache for each set of V8 flags. A running node changes those, so each start would add one.
+    const env = { ...process.env, NODE_DISABLE_COMPILE_CACHE: '1' }
+    return new Worker(code, { ...options, env, resourceLimits })
   }
 }
 

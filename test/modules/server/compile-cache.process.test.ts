@@ -4,6 +4,7 @@ import { chownSync, existsSync, readdirSync, statSync, writeFileSync } from 'nod
 import { join } from 'node:path'
 import t from 'tap'
 import { built } from '../../support/checkout.ts'
+import { call } from '../../support/processes/http-client.ts'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 
@@ -51,4 +52,11 @@ t.test('a node writes its cache while it starts, so that it also has one after a
   delete process.env['NODE_COMPILE_CACHE']
   await node.ready()
   t.ok(readdirSync(cache, { recursive: true }).length > 100)
+
+  await t.test('the cron thread adds no cache of its own', async (t) => {
+    const caches = readdirSync(cache)
+    const { status } = await call(`${node.url}/v1/jobs/report/next`, { body: { cron: '0 * * * *' } })
+    t.equal(status, 200)
+    t.strictSame(readdirSync(cache), caches)
+  })
 })
