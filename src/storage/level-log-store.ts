@@ -37,7 +37,12 @@ export interface LevelLogOptions {
   readonly observer?: DirectoryObserver
 }
 
-const defaults: LevelLogOptions = { writeBufferBytes: 4 * 1024 * 1024, firstIndex: asIndex(1) }
+/**
+ * LevelDB has one background thread for all databases, so a full write buffer is not flushed while the state database
+ * compacts, which rewrites about 50 MB at a time. If the next buffer fills meanwhile, Raft waits. With 4 MiB, it waited
+ * for seconds on a disk of 20 MB/s, while the log grew by 2 MB/s.
+ */
+const defaults: LevelLogOptions = { writeBufferBytes: 16 * 1024 * 1024, firstIndex: asIndex(1) }
 
 /**
  * Opens the log, creating its directory and any missing parents if necessary. Throws DamagedError, LockedError if
