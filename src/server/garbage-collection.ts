@@ -13,12 +13,6 @@ const growth = { share: 0.5, bytesMin: 32 * 2 ** 20, bytesMax: 96 * 2 ** 20 }
  * table do. The flag for that maximum works only on the command line, so the node turns the doubling off at this size.
  */
 const semiSpaceBytesMax = 8 * 2 ** 20
-/**
- * The V8 of Node.js 20 schedules marking tasks on the main thread so that a full collection takes half a second. With a
- * larger heap than this it falls behind, and the tasks stall the event loop. Without them background threads do most of
- * the marking, which shortens the stall with a million locks by more than half.
- */
-const largeHeapBytes = 192 * 2 ** 20
 /** Twice the size of a held lock, which leaves room for the garbage of loading it. */
 const loadedRecordBytes = 1000
 
@@ -51,7 +45,6 @@ function planNextCollection(): void {
   const growthBytes = Math.min(Math.max(growth.share * usedBytes, growth.bytesMin), growth.bytesMax)
   const percent = Math.ceil((100 * Math.max(growthBytes, expectedHeapBytes - usedBytes)) / usedBytes)
   setFlagsFromString(`--heap-growing-percent=${percent}`)
-  setFlagsFromString(usedBytes > largeHeapBytes ? '--no-incremental-marking-task' : '--incremental-marking-task')
   setFlagsFromString(`--semi-space-growth-factor=${mayDoubleSemiSpaces() ? 2 : 1}`)
 }
 
