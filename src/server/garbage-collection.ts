@@ -3,11 +3,12 @@ import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 /**
- * How much the heap may grow before a full collection: by half, within these bounds. By default V8 lets it grow fourfold,
- * which assumes that objects die young or live forever. A node holds millions of objects, and serves thousands of calls
- * per second whose objects live just long enough to be promoted.
+ * How much the heap may grow before a full collection; by default V8 lets it grow fourfold. The defaults assume that
+ * objects die young or live forever. A node holds millions of objects, and serves thousands of calls per second whose
+ * objects live just long enough to be promoted. With 32 MiB, a busy node would save about 25 MiB, but use a tenth more
+ * CPU time.
  */
-const growth = { share: 0.5, bytesMin: 32 * 2 ** 20, bytesMax: 96 * 2 ** 20 }
+const growthBytes = 96 * 2 ** 20
 /**
  * V8 doubles both halves of the young generation, up to 64 MiB each, for as long as objects survive, as those of a growing
  * table do. The flag for that maximum works only on the command line, so the node turns the doubling off at this size.
@@ -42,7 +43,6 @@ export function expectRecords(count: number): void {
 /** V8 reads these flags during a collection, so every collection updates them for the next. */
 function planNextCollection(): void {
   const usedBytes = getHeapStatistics().used_heap_size
-  const growthBytes = Math.min(Math.max(growth.share * usedBytes, growth.bytesMin), growth.bytesMax)
   const percent = Math.ceil((100 * Math.max(growthBytes, expectedHeapBytes - usedBytes)) / usedBytes)
   setFlagsFromString(`--heap-growing-percent=${percent}`)
   setFlagsFromString(`--semi-space-growth-factor=${mayDoubleSemiSpaces() ? 2 : 1}`)
