@@ -4,7 +4,7 @@
 
   <groupId>holdfast</groupId>
   <artifactId>holdfast-client</artifactId>
-  <version>2.0.0</version>
+  <version>3.0.0</version>
   <name>Holdfast client</name>
   <description>Distributed locks, leader election, scheduled jobs and partitions on a Holdfast cluster.</description>
   <licenses>

@@ -12,4 +12,4 @@ images:
   # The registry to which you pushed the image.
   - name: holdfast
     newName: registry.example/holdfast
-    newTag: 2.0.0
+    newTag: 3.0.0

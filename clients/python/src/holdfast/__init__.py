@@ -49,7 +49,7 @@ from ._settings.options import (
 )
 from ._uninterrupted import uninterrupted
 
-__version__ = "2.0.0"
+__version__ = "3.0.0"
 
 __all__ = [
     "AccessDenied",
