@@ -225,6 +225,7 @@ t.test('every method that takes a lock has a row', async (t) => {
       'closeWithoutWaiting',
       'closeThroughOutage',
       'workResources',
+      'sessionWork',
       'whenInnerWorkEnded',
       'stop',
       'stopWithoutMember',
