@@ -435,7 +435,8 @@ func (l *Lock) settle() {
 		return
 	}
 	l.releaseErr = l.release()
-	if l.releaseErr != nil {
+	// An ended session reports for its locks, which may settle after the client has closed.
+	if l.releaseErr != nil && !l.grant.session.hasEnded() {
 		c.noteAbandoned()
 	}
 	if l.state.Load().loss != nil {
