@@ -51,35 +51,6 @@ final class Threads {
   }
 
   /**
-   * Runs a task on the event loop that will probably start a request. It wakes an idle request
-   * thread if there is one, which can then run both. This takes no lock and starts no thread.
-   */
-  void executeBeforeRequest(Runnable task) {
-    if (loop.enqueue(task) && !requests.getQueue().offer(this::assistLoop)) {
-      loop.wake();
-    }
-  }
-
-  /**
-   * Runs I/O on a request thread, which assists the event loop afterward. The job may therefore end
-   * with {@link EventLoop#enqueue}.
-   */
-  void startRequest(Runnable job) {
-    if (!loop.offerToAssistant(job)) {
-      requests.execute(() -> {
-        job.run();
-        assistLoop();
-      });
-    }
-  }
-
-  private void assistLoop() {
-    for (Runnable job = loop.assist(); job != null; job = loop.assist()) {
-      job.run();
-    }
-  }
-
-  /**
    * Returns whether the current thread is virtual, and frees its carrier while it waits. In a
    * static initializer or below native code it does not, and could wait forever for an attempt that
    * needs that carrier.

@@ -71,13 +71,15 @@ final class Transport {
   Call send(Request request, long timeoutMs) {
     request.noteCaller();
     var call = new Call(this, request, clock.now() + timeoutMs, sequence.incrementAndGet());
-    threads.executeBeforeRequest(() -> {
-      if (closed.isCanceled()) {
-        call.fail(StopReason.CLOSED.toException());
-      } else {
-        call.enqueue(laneFor(request));
-      }
-    });
+    threads
+        .loop()
+        .execute(() -> {
+          if (closed.isCanceled()) {
+            call.fail(StopReason.CLOSED.toException());
+          } else {
+            call.enqueue(laneFor(request));
+          }
+        });
     return call;
   }
 
