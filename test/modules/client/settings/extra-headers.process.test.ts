@@ -46,6 +46,19 @@ t.test('the CLI sends the headers of its flag or its variable, and keeps them fr
   t.notMatch(rejected.err, /secret/)
 })
 
+t.test('the CLI sends the headers of its flag beyond loopback only to an endpoint with a scheme', async (t) => {
+  const gateway = await startHeaderGateway(t, url)
+  const header = ['--header', 'X-Gateway-Key: secret']
+  // This address reaches the gateway, but does not count as loopback.
+  const remote = `0.0.0.0:${new URL(gateway.url).port}`
+  const rejected = { code: 112, err: /has no scheme, and the extra headers would be sent in clear text/ }
+  t.match(await holdfast(t, ['ls', '--endpoints', remote, ...header]), rejected)
+  t.match(await holdfast(t, ['ls', ...header], { HOLDFAST_ENDPOINTS: remote }), rejected)
+  t.same([...gateway.seen], [])
+  for (const endpoint of [`http://${remote}`, new URL(gateway.url).host])
+    t.match(await holdfast(t, ['ls', '--endpoints', endpoint, ...header], { HOLDFAST_ENDPOINTS: remote }), { code: 0 })
+})
+
 t.test('the headers can come from a file, which the CLI also keeps from its command', async (t) => {
   const gateway = await startHeaderGateway(t, url)
   const file = join(temporaryDirectory(t), 'headers')
