@@ -1,6 +1,9 @@
 import t from 'tap'
+import { once } from 'node:events'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { LockSession } from '../../../../src/client/index.ts'
 import { gate, startWorld } from '../../../support/client/client-world.ts'
+import { collectGarbage } from '../../../support/collect-garbage.ts'
 
 /** Starts work under the lock `x` that ignores its signal and runs until `finish` is called. */
 async function startWork(session: LockSession) {
@@ -124,4 +127,32 @@ t.test('if the work outlasts the close of its client, the session is reported as
   t.same(await holders('x'), ['tester'])
   finish()
   await result
+})
+
+t.test('closing a session neither waits for the work of another session nor gives it up', async (t) => {
+  const { client, holders } = await startWorld(t)
+  const bystander = await startWork(await client.session())
+  const session = await client.session()
+  const started = gate()
+  const own = session.withLock('y', async ({ signal }) => {
+    started.open()
+    await once(signal, 'abort')
+  })
+  await started.opened
+  t.same(await session.close({ timeoutMs: 5000 }), { unconfirmed: [] })
+  await own
+  t.equal(bystander.signal.aborted, false)
+  bystander.finish()
+  t.equal(await bystander.result, 'done')
+  t.same(await holders('x'), [], 'the lock of work that was given up would be left to expire')
+})
+
+t.test('an open session does not keep the locks of finished work in memory', async (t) => {
+  const { client } = await startWorld(t)
+  const session = await client.session()
+  const released = await session.withLock('x', ({ lock }) => new WeakRef(lock))
+  await nextTurn()
+  collectGarbage()
+  t.equal(released.deref(), undefined)
+  t.same(await session.close(), { unconfirmed: [] })
 })
