@@ -22,8 +22,11 @@ export function withConnection(command: Command): Command {
   const endpoints = new Option('--endpoints <list>', 'comma-separated node URLs; list every node to allow failover')
   // Treat an empty variable as unset, because docker compose passes unset variables as empty strings.
   if (process.env['HOLDFAST_ENDPOINTS']?.trim() !== '') endpoints.env('HOLDFAST_ENDPOINTS')
-  let written = ''
-  const parse = (text: string): readonly string[] => parseEndpoints((written = text))
+  let endpointsText = ''
+  const parse = (text: string): readonly string[] => {
+    endpointsText = text
+    return parseEndpoints(text)
+  }
   return command
     .addOption(endpoints.default([], 'ports 7101 to 7103 of 127.0.0.1, or 7100 if only that is open').argParser(parse))
     .hook('preAction', async () => {
@@ -31,7 +34,7 @@ export function withConnection(command: Command): Command {
         command.setOptionValueWithSource('endpoints', await findLocalEndpoints(), 'default')
       // `--header` can follow `--endpoints`, so the first parse did not know of it.
       else if (command.getOptionValue('header') !== undefined)
-        parseEndpointList(written, { ...securitySettingsOf({}), secret: 'the extra headers' })
+        parseEndpointList(endpointsText, { ...securitySettingsOf({}), secret: 'the extra headers' })
     })
     .addOption(
       new Option(
