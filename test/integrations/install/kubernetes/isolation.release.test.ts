@@ -38,7 +38,7 @@ for (const signal of ['SIGINT', 'SIGKILL'] as const)
 
     // Each process of the cluster is a descendant of the test.
     const started = await descendantsOf(test.pid)
-    t.match(await hostShell(`ps -o comm= -p ${started.join()}`), /kubelet.*containerd-shim/s)
+    t.match(await hostShell(`ps -o comm= --sort=comm -p ${started.join()}`), /containerd-shim.*kubelet/s)
     test.kill(signal)
     await eventually('they have ended', async () => (await processes()).every(({ pid }) => !started.includes(pid)))
     t.equal(await hostState(), before)
