@@ -147,3 +147,33 @@ async def test_an_interrupted_asyncio_exit_closes_the_session(async_client, oper
                 await session.acquire(name)
                 interrupt.arm()
         await until_async(lambda: operator.is_free(name))
+
+
+def test_a_block_keeps_its_lock_when_an_exit_stack_drops_its_callback(client, operator, name):
+    block = client.lock(name)
+    with contextlib.ExitStack() as stack:
+        lock = stack.enter_context(block)
+        stack.pop_all()
+    lock.check()
+    block.__exit__(None, None, None)
+    assert operator.is_free(name)
+
+
+async def test_an_asyncio_block_keeps_its_lock_when_an_exit_stack_drops_its_callback(async_client, operator, name):
+    block = async_client.lock(name)
+    async with contextlib.AsyncExitStack() as stack:
+        lock = await stack.enter_async_context(block)
+        stack.pop_all()
+    lock.check()
+    await block.__aexit__(None, None, None)
+    assert operator.is_free(name)
+
+
+def test_an_interrupted_exit_stack_releases_the_lock_once_the_exception_is_dropped(client, operator, name):
+    for interrupt in interrupts():
+        with interrupt, contextlib.ExitStack() as stack:
+            stack.enter_context(client.lock(name))
+            interrupt.arm()
+        del stack
+        interrupt._error.__traceback__ = None
+        until(lambda: operator.is_free(name))

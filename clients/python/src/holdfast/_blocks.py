@@ -5,11 +5,13 @@ import concurrent.futures
 import contextlib
 import functools
 import inspect
+import opcode
+import sys
 import weakref
 from abc import ABC, abstractmethod
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator, Iterator
 from contextvars import ContextVar
-from types import AsyncGeneratorType, GeneratorType
+from types import AsyncGeneratorType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any
 
 from ._settings.options import reject_generator
@@ -72,9 +74,14 @@ class _GuardedExit:
         if block is None:
             return self._method
         bound = functools.partial(self._method, block)
-        if not block._is_used:
+        # Other code, such as `ExitStack.pop_all`, may drop the result while the work continues.
+        if not block._is_used and _is_starting_with_statement(sys._getframe(1)):
             block._end_with(bound)
         return bound
+
+
+def _is_starting_with_statement(frame: FrameType) -> bool:
+    return opcode.opname[frame.f_code.co_code[frame.f_lasti]] == "LOAD_SPECIAL"
 
 
 class Block[T](_BaseBlock[Generator[T]]):
