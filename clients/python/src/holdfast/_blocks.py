@@ -75,13 +75,14 @@ class _GuardedExit:
             return self._method
         bound = functools.partial(self._method, block)
         # Other code, such as `ExitStack.pop_all`, may drop the result while the work continues.
-        if not block._is_used and _is_starting_with_statement(sys._getframe(1)):
+        if not block._is_used and _is_starting_with_statement(sys._getframe().f_back):
             block._end_with(bound)
         return bound
 
 
-def _is_starting_with_statement(frame: FrameType) -> bool:
-    return opcode.opname[frame.f_code.co_code[frame.f_lasti]] == "LOAD_SPECIAL"
+def _is_starting_with_statement(frame: FrameType | None) -> bool:
+    """A thread or greenlet that runs only compiled code has no frame."""
+    return frame is not None and opcode.opname[frame.f_code.co_code[frame.f_lasti]] == "LOAD_SPECIAL"
 
 
 class Block[T](_BaseBlock[Generator[T]]):
