@@ -311,6 +311,40 @@ func TestClosingTheClientWaitsForTheWorkOfAFormerMember(t *testing.T) {
 	})
 }
 
+func TestCloseSucceedsIfARevokedMemberLockEndsAfterItsSession(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		// Close waits for the listener after its last request, and only then chooses its result.
+		resumeListener := make(chan struct{})
+		config := Config{Listener: func(ClientEvent) { <-resumeListener }}
+		m := &member{fakeSession: f.serveSessions(), t: t, cluster: f, client: f.client(config, "a"), steps: make(chan func(*Session) error)}
+		lock := m.join().Member()
+		m.revoke()
+		closing := inBackground(m.client.Close)
+
+		// The goroutine that has closed the session is preempted before it ends the member lock.
+		lock.mu.Lock()
+		m.steps <- func(*Session) error { return nil }
+		<-m.client.running.Done()
+		lock.mu.Unlock()
+		<-lock.settled
+		close(resumeListener)
+		wantErr(t, <-closing, nil)
+		wantEqual(t, "held", m.held(), 0)
+	})
+}
+
+func TestCloseFailsIfTheSessionOfARevokedMemberIsLeftToExpire(t *testing.T) {
+	simulateMember(t, func(t *testing.T, m *member) {
+		m.join()
+		m.revoke()
+		m.fail(http.StatusServiceUnavailable, "close")
+		closing := inBackground(m.client.Close)
+		m.returns(nil)
+		wantErr(t, <-closing, errUnconfirmed)
+		wantEqual(t, "held", m.held(), 1)
+	})
+}
+
 func TestAPanicOfTheWorkClosesItsSession(t *testing.T) {
 	simulateMember(t, func(t *testing.T, m *member) {
 		defer func() {
