@@ -5,6 +5,8 @@ import static java.util.concurrent.TimeUnit.NANOSECONDS;
 
 import java.util.List;
 import java.util.Queue;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
@@ -22,7 +24,11 @@ final class Threads {
   private static final long RETRY_MS = 100;
   private static final int RESERVED_THREADS = 2;
 
-  private final Queue<Thread> all = new ConcurrentLinkedQueue<>();
+  private final Set<Thread> all = ConcurrentHashMap.newKeySet();
+
+  /** The threads whose task has ended. Closing still waits for them while they are alive. */
+  private final Queue<Thread> ending = new ConcurrentLinkedQueue<>();
+
   private final @Nullable ClassLoader classLoader = Thread.currentThread().getContextClassLoader();
   private final ThreadPoolExecutor renewals = newExecutor("renewal", RESERVED_THREADS);
   private final ThreadPoolExecutor requests = newExecutor("request", 0);
@@ -98,13 +104,19 @@ final class Threads {
   Thread newThread(String name, Runnable task) {
     Runnable register =
         () -> {
-          all.removeIf(other -> !other.isAlive());
+          // A sweep of all threads would make the cost of starting many of them quadratic.
+          ending.removeIf(other -> !other.isAlive() && all.remove(other));
           all.add(Thread.currentThread());
         };
+    Runnable retire = () -> ending.add(Thread.currentThread());
     Runnable registered =
         () -> {
           Waits.repeatWhileHeapIsFull(register);
-          task.run();
+          try {
+            task.run();
+          } finally {
+            Waits.repeatWhileHeapIsFull(retire);
+          }
         };
     var thread = new Thread(null, registered, "holdfast-" + name, 0, false);
     thread.setDaemon(true);
