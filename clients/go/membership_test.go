@@ -345,6 +345,40 @@ func TestCloseFailsIfTheSessionOfARevokedMemberIsLeftToExpire(t *testing.T) {
 	})
 }
 
+// A lateContext reports its end at once, but passes it on only when done is closed.
+type lateContext struct {
+	context.Context
+	done <-chan struct{}
+}
+
+func (c lateContext) Done() <-chan struct{} { return c.done }
+
+func TestErrClosedIsNoFailureIfCloseReachesANestedCallFirst(t *testing.T) {
+	for _, own := range []error{nil, errFlush} {
+		simulateMember(t, func(t *testing.T, m *member) {
+			m.client.serving.Context = lateContext{m.client.serving.Context, t.Context().Done()}
+			m.join()
+			wantErr(t, m.client.addDrain(), nil) // The end of the drain would stop the work too.
+			closing := inBackground(m.client.Close)
+			m.steps <- func(s *Session) error { return errors.Join(s.Lead(s.Context(), "primary", untilStopped), own) }
+			synctest.Wait()
+			m.client.drains.Done()
+			wantErr(t, <-m.ended, ErrClosed)
+			wantErr(t, <-closing, nil)
+			wantErr(t, errors.Join(m.errs.all()...), own)
+			m.session(1)
+		})
+	}
+}
+
+func TestErrClosedIsAFailureWhileTheClientIsOpen(t *testing.T) {
+	simulateMember(t, func(t *testing.T, m *member) {
+		m.join()
+		m.returns(ErrClosed) // The work has used another client.
+		wantErr(t, errors.Join(m.errs.all()...), ErrClosed)
+	})
+}
+
 func TestAPanicOfTheWorkClosesItsSession(t *testing.T) {
 	simulateMember(t, func(t *testing.T, m *member) {
 		defer func() {

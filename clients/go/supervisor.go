@@ -28,6 +28,10 @@ func (c *Client) supervise(ctx context.Context, o options, runRound func(context
 		switch {
 		case err == nil && r.isLast:
 			return r.failure
+		case err == nil && c.serving.Err() != nil && stopSignal{context.Canceled, ErrClosed}.without(r.failure) == nil:
+			// Close may reach a nested call first, whose error the work returns before it is told to stop.
+			cancel(ErrClosed)
+			continue
 		case err == nil && r.failure == nil:
 			continue
 		case err == nil:
