@@ -28,8 +28,7 @@ func (c *Client) supervise(ctx context.Context, o options, runRound func(context
 		switch {
 		case err == nil && r.isLast:
 			return r.failure
-		case err == nil && c.serving.Err() != nil && stopSignal{context.Canceled, ErrClosed}.without(r.failure) == nil:
-			// Close may reach a nested call first, whose error the work returns before it is told to stop.
+		case err == nil && c.isStoppedByClose(r):
 			cancel(ErrClosed)
 			continue
 		case err == nil && r.failure == nil:
@@ -48,6 +47,12 @@ func (c *Client) supervise(ctx context.Context, o options, runRound func(context
 		sleep(scoped, backoff(failures, time.Second, 32*time.Second))
 		failures++
 	}
+}
+
+// isStoppedByClose reports whether the client is closing, and the round has no failure beyond
+// that. Close may reach a nested call first, whose error the work returns before it is told to stop.
+func (c *Client) isStoppedByClose(r round) bool {
+	return c.serving.Err() != nil && stopSignal{context.Canceled, ErrClosed}.without(r.failure) == nil
 }
 
 // retriesAfter reports whether a rejection is followed by another round.
