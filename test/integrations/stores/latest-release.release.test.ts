@@ -5,7 +5,7 @@ import type pg from 'pg'
 import t from 'tap'
 import type { Test } from 'tap'
 import * as current from '../../../src/guard/index.ts'
-import { fileOf, latestRelease } from '../../support/releases/builds.ts'
+import { fileOf, latestRelease, releaseOf } from '../../support/releases/builds.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import { startPostgres } from '../../support/stores/postgres-server.ts'
 
@@ -39,9 +39,10 @@ async function testPostgres(t: Test, earlier: Guard, client: pg.Client): Promise
     })
   }
 
-  await t.test('the installer notices a dropped table that the earlier one has replaced', async (t) => {
+  await t.test('the installer notices a dropped table that the one of 1.3.0 has replaced', async (t) => {
+    const unchecked: Guard = await import(fileOf(releaseOf('1.3.0'), 'guard/index.js'))
     await client.query('DROP TABLE holdfast_tokens CASCADE')
-    await earlier.installPostgresGuard(client)
+    await unchecked.installPostgresGuard(client)
     await t.rejects(current.installPostgresGuard(client), { code: 'LK500' })
   })
 }
