@@ -6,7 +6,7 @@ import { readFileSync, existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import type { Test } from 'tap'
-import { fromRoot, root } from '../../../support/checkout.ts'
+import { build, fromRoot, root } from '../../../support/checkout.ts'
 import { exitOf } from '../../../support/processes/command-line.ts'
 import { whenTestIsGone } from '../../../support/processes/end-with-test.ts'
 import { temporaryDirectory } from '../../../support/temporary-directory.ts'
@@ -19,7 +19,9 @@ export async function runInGuest(t: Test, name: string, args: readonly string[] 
   const exchange = temporaryDirectory(t)
   const patterns = join(root, 'scripts/test/exact-patterns.mjs')
   const command = [process.execPath, '--import', patterns, fromRoot(`test/integrations/stores/nfs/${name}.ts`), ...args]
-  const guest = startGuest(exchange, command)
+  // The build tools are slow in the guest, and esbuild can crash there.
+  build()
+  const guest = startGuest(exchange, ['env', `TEST_BUILT_CHECKOUT=${root}`, ...command])
   t.teardown(() => void guest.kill('SIGKILL'))
   let consoleText = ''
   for (const stream of [guest.stdout, guest.stderr])
