@@ -1,11 +1,13 @@
 """An HTTP server that stands in for a node or a gateway, for responses that a real node gives only in rare states."""
 
 import contextlib
+import errno
 import http.client
 import http.server
 import json
 import socket
 import socketserver
+import sys
 import threading
 from collections.abc import Callable, Mapping
 
@@ -76,6 +78,7 @@ class Stub(socketserver.ThreadingTCPServer):
         self.connections: list[socket.socket] = []
         # The method of each request so far.
         self.methods: list[str] = []
+        self._is_closed = False
         threading.Thread(target=self.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True).start()
 
     @property
@@ -88,11 +91,14 @@ class Stub(socketserver.ThreadingTCPServer):
 
     def handle_error(self, request, client_address) -> None:
         """Lets the exception end its thread, which fails the test."""
-        raise
+        # Under gevent, the shutdown of a connection interrupts its read with EBADF.
+        if not (self._is_closed and getattr(sys.exception(), "errno", None) == errno.EBADF):
+            raise
 
     def close(self) -> None:
         self.shutdown()
         self.server_close()
+        self._is_closed = True
         for connection in self.connections:
             with contextlib.suppress(OSError):
                 connection.shutdown(socket.SHUT_RDWR)
