@@ -21,15 +21,14 @@ t.test('no command reports an empty cluster, and none saves an empty backup', as
     async () => Object((await survivor.get('/v1/cluster')).body['log']).lastIndex > 0,
   )
 
-  t.match(await run(current, 'status'), {
-    code: 115,
-    out: /^n1 .* not loaded$/m,
-    err: /n1 has not loaded its data yet/,
-  })
-  t.match(await run(latestRelease, 'status'), { code: 115, out: /^n1 +(follower|candidate) .* -$/m })
   t.match(await run(current, 'whoami'), { code: 0, out: /^admin, whose usage is unknown/ })
   const file = join(cluster.directory, 'stale.backup')
   for (const build of [current, latestRelease]) {
+    t.match(await run(build, 'status'), {
+      code: 115,
+      out: /^n1 .* not loaded$/m,
+      err: /n1 has not loaded its data yet/,
+    })
     t.match(await run(build, 'ls', '--stale'), { code: 115, out: /^$/, err: /n1 has not loaded its data yet/ })
     t.match(await run(build, 'backup', '--stale', file), { code: 115, err: /holdfast backup --data DIR/ })
   }
