@@ -4,6 +4,8 @@ import { fromRoot } from '../../support/checkout.ts'
 import type { Search } from './hunt.ts'
 
 const propertyCall = /\b(fc\.(assert|sample)|checkProperty)\(/
+/** It defines `checkProperty`, and so contains the calls without having a property. */
+const wrapper = 'test/support/fast-check.ts'
 
 /** The test files that check a property, directly or in imported test code. */
 export function propertyFiles(): readonly string[] {
@@ -59,11 +61,12 @@ export function titlePattern(source: string): string | null {
   return titles.includes('') ? null : `/^(${titles.map((title) => title.replaceAll(/[^\w ]/g, '.')).join('|')})/`
 }
 
-/** A test file, followed by the test code that it imports. */
+/** A test file, followed by the test code that it imports, apart from the wrapper. */
 function testCodeOf(file: string): readonly string[] {
   const files = new Set([file])
   for (const each of files)
     for (const { target, isType } of importsOf(each)) if (!isType && /^test\/.*\.ts$/.test(target)) files.add(target)
+  files.delete(wrapper)
   return [...files]
 }
 
