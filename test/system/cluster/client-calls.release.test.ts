@@ -84,9 +84,9 @@ t.test('an aborted wait leaves the queue', async (t) => {
   const client = clientOf(t, urls)
   const { token } = await client.acquire({ lock: 'x', waitMs: 0, ttlMs: 3_600_000 })
   const { session } = await client.openSession({ ttlMs: 3_600_000 })
-  for (const of of [undefined, session]) {
+  for (const owner of [undefined, session]) {
     const giveUp = new AbortController()
-    const call = client.acquire({ lock: 'x', session: of, waitMs: 200_000, signal: giveUp.signal })
+    const call = client.acquire({ lock: 'x', session: owner, waitMs: 200_000, signal: giveUp.signal })
     const rejected = t.rejects(call, { code: 'aborted' })
     await until('it waits', async () => (await client.lock('x')).queueLength === 1)
     giveUp.abort()
