@@ -4,6 +4,7 @@ CPython runs handlers at the start of a function, so a profile hook raises at ea
 stopped, so no later renewal or expiry can free a lock.
 """
 
+import _thread
 import asyncio
 import contextlib
 import itertools
@@ -177,3 +178,14 @@ def test_an_interrupted_exit_stack_releases_the_lock_once_the_exception_is_dropp
         del stack
         interrupt._error.__traceback__ = None
         until(lambda: operator.is_free(name))
+
+
+def test_the_exit_method_can_be_looked_up_without_a_calling_frame(client, operator, name):
+    block = client.lock(name)
+    methods = []
+    # This thread runs only compiled code, because `map` delays the lookup until `extend` asks for it.
+    _thread.start_new_thread(methods.extend, (map(getattr, [block], ["__exit__"], strict=True),))
+    [exit_block] = until(lambda: methods)
+    block.__enter__().check()
+    exit_block(None, None, None)
+    assert operator.is_free(name)
