@@ -1,4 +1,4 @@
-// Runs the cheapest cluster cells with the Node.js client. clients.lease.release.test.ts runs all of them.
+// Runs the cheapest cluster cells with the Node.js client. clients.deadline.release.test.ts runs all of them.
 import t from 'tap'
 import { adapters } from '../adapters.ts'
 import { runClusterCells } from './driver.ts'

@@ -1,4 +1,5 @@
 // Runs the Go client through every cluster cell, on every route.
+// The cells start their adapters in bursts that fill two cores, so this file runs alone.
 import t from 'tap'
 import { runClusterCells } from '../conformance/cluster/driver.ts'
 import { buildAdapter } from '../../support/toolchains/go.ts'

@@ -1,4 +1,5 @@
 // Runs the Node.js client and both interfaces of the Python client through every cluster cell, on every route.
+// The cells start their adapters in bursts that fill two cores, so this file runs alone.
 import t from 'tap'
 import { adapters } from '../adapters.ts'
 import { runClusterCells } from './driver.ts'

@@ -1,4 +1,5 @@
 // Runs the Java client through every cluster cell of the conformance suite, on every route.
+// Each cell starts a JVM, which fills two cores, so this file runs alone.
 import t from 'tap'
 import { runClusterCells } from '../conformance/cluster/driver.ts'
 import { adapter } from '../../support/toolchains/java.ts'
