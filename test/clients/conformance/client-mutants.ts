@@ -69,6 +69,8 @@ export const clientMutants: readonly ClientMutant[] = [
     [protocol, '_POLL = 3.0', '_POLL = 50.0'],
     [protocol, '_FIRST_POLL = 0.2', '_FIRST_POLL = 50.0'],
     [call, 'body, attempt.sent_at,', 'body, now(),'],
+    // The early renewal that the monitor advises would correct the deadline.
+    ['_leases/renewal.py', 'min(self._renew_at, self._interest.renew_at)', 'self._renew_at'],
   ),
   mutant('uses the wall clock', 'wall clock jumps', [clock, clockBody, `    return time.time()\n${clockBody}`]),
   mutant('counts ticks instead of reading a clock', 'paused client', [
