@@ -13,6 +13,14 @@ const busy = {
   bootstrapWipes: 0,
 }
 
+const cutInstalls: Partial<Scenario> = {
+  members: 3,
+  ...busy,
+  clients: 3,
+  faults: ['rotState', 'hitInstalls'],
+  writeMs: [5, 30],
+}
+
 /** Each name is also its seed. */
 export const tailored: readonly (readonly [seed: string, change: Partial<Scenario>])[] = [
   ['empty disks at the founding', { members: 3, bootstrapWipes: 2, bootstrapCrashes: 1, faultsMs: 8000 }],
@@ -23,11 +31,8 @@ export const tailored: readonly (readonly [seed: string, change: Partial<Scenari
     'disks that come back',
     { members: 3, ...busy, faultPauseMs: 1500, faults: ['loseDisk', 'isolate', 'leaderWithOne', 'crash'] },
   ],
-  [
-    // Only some seeds crash a node late enough in an install that its next start has to finish it.
-    'installs that are cut off 3',
-    { members: 3, ...busy, clients: 3, faults: ['rotState', 'hitInstalls'], writeMs: [5, 30] },
-  ],
+  // About half of the seeds crash a node late enough in an install that its next start has to finish it.
+  ...[1, 2, 3, 4, 5, 6].map((number) => [`installs that are cut off ${number}`, cutInstalls] as const),
   ['machines that run short', { members: 3, ...busy, faults: ['shortage', 'crash', 'away'] }],
   ['disks that fail', { members: 3, ...busy, faults: ['fullDisk', 'writeError', 'slowedDisk', 'crashAll', 'away'] }],
   [
