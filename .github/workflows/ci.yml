@@ -53,7 +53,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [core, operations, languages, faults, upgrades, ecosystem, packaging, exploration, mutants]
+        part: [core, operations, languages, jvm, protocol, faults, upgrades, ecosystem, packaging, exploration, mutants]
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:

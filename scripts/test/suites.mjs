@@ -29,6 +29,8 @@ export const parts = [
   'core',
   'operations',
   'languages',
+  'jvm',
+  'protocol',
   'faults',
   'upgrades',
   'ecosystem',
@@ -264,7 +266,7 @@ export const suites = [
   {
     name: 'java',
     about: 'the Java client: `mvn verify`, the conformance suite, 2,000 locks in a small heap, and its guide',
-    part: 'languages',
+    part: 'jvm',
     directory: 'clients/java/',
     needs: [javaClient, debian('openssl')],
     releaseNeeds: [conda('holdfast-java/25', 'gradle', ['openjdk=25', 'gradle']), postgresql, debian('nginx')],
@@ -309,7 +311,7 @@ export const suites = [
   {
     name: 'conformance',
     about: 'the Node.js and Python clients under the same faults and connection cases, and deliberate defects',
-    part: 'faults',
+    part: 'protocol',
     directory: 'clients/conformance/',
     needs: [python, debian('openssl')],
     releaseNeeds: [debian('nginx')],
