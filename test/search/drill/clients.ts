@@ -9,6 +9,10 @@ import { build } from '../../support/toolchains/go.ts'
 import { compile, quickStart } from '../../support/toolchains/java.ts'
 import { interpreter, pythonEnvironment } from '../../support/toolchains/python.ts'
 import { root } from '../../support/checkout.ts'
+import { deploymentGuide } from '../../support/docs/pages.ts'
+import { current, latestRelease, sourcesOf } from '../../support/releases/builds.ts'
+import type { Build } from '../../support/releases/builds.ts'
+import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import { workDirectory } from './ledger.ts'
 import { recipe, transaction, withSettings } from './recipes.ts'
 
@@ -31,31 +35,41 @@ export interface Client {
 
 export async function prepareClients(t: Test): Promise<readonly Client[]> {
   const [go, java] = await Promise.all([goClient(t), javaClients(t)])
-  return [...interpretedClients(), go, ...java]
+  return [...interpretedClients(t), go, ...java]
 }
 
 /** The applications that need no compiler. */
-export function interpretedClients(): readonly Client[] {
-  return [nodeClient(), pythonClient(), djangoClient(), asyncioClient(), cliClient()]
+export function interpretedClients(t: Test): readonly Client[] {
+  return [nodeClient(t), pythonClient(), djangoClient(), asyncioClient(), cliClient()]
 }
 
 function readWork(file: string): string {
   return readFileSync(join(workDirectory, file), 'utf8')
 }
 
-function nodeClient(): Client {
-  const main = recipe(
-    { heading: 'Node.js', language: 'js' },
+function nodeRecipe(t: Test, release: Build): string {
+  const page = sourcesOf(release, { path: deploymentGuide, scratch: temporaryDirectory(t) })
+  const source = recipe(
+    { page, heading: 'Node.js', language: 'js' },
     {
       "'report', '30 2 * * *'": 'process.env.JOB, process.env.CRON',
       'drainMs: 600_000': 'drainMs: process.env.DRAIN * 1000',
-      "'orders', 12": 'process.env.GROUP, Number(process.env.PARTITIONS)',
-      'await client.closed': 'startOtherWork(client)\nawait client.closed',
+      "'orders', 12, consume)": 'process.env.GROUP, Number(process.env.PARTITIONS), consume)\nstartOtherWork(client)',
     },
   )
+  return `import { startOtherWork } from './work.js'\n${source}`
+}
+
+/** A replica runs the recipe of the package that is installed when it starts, because a recipe may use new features. */
+function nodeClient(t: Test): Client {
   const files = {
     'package.json': '{ "type": "module" }',
-    'main.js': `import { startOtherWork } from './work.js'\n${main}`,
+    'main.js': [
+      "import installed from './node_modules/holdfast/package.json' with { type: 'json' }",
+      `await import(installed.version === '${latestRelease.version}' ? './released.js' : './current.js')`,
+    ].join('\n'),
+    'released.js': nodeRecipe(t, latestRelease),
+    'current.js': nodeRecipe(t, current),
     'billing.js': transaction('Node.js', 'js'),
   }
   return { name: 'Node.js', commands: [[process.execPath, 'main.js']], files, exit: 0 }

@@ -1,6 +1,6 @@
 // Extracts the recipes from the manual.
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { resolve } from 'node:path'
 import { root } from '../../support/checkout.ts'
 import { deploymentGuide, transactionGuide } from '../../support/docs/pages.ts'
 
@@ -16,7 +16,7 @@ export function recipe(
   { page = deploymentGuide, heading, language }: Place,
   settings: Readonly<Record<string, string>> = {},
 ): string {
-  const sections = readFileSync(join(root, page), 'utf8').split(/^## /m)
+  const sections = readFileSync(resolve(root, page), 'utf8').split(/^## /m)
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? ''
   const text = new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'ms').exec(section)?.[1]
   if (text === undefined) throw new Error(`${page} has no ${language} block below "${heading}"`)

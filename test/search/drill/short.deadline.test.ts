@@ -4,5 +4,5 @@ import { interpretedClients } from './clients.ts'
 import { playSeed } from './seed.ts'
 
 t.test('the applications keep correct data through an upgrade and a deployment', { timeout: 900_000 }, (t) =>
-  playSeed(t, interpretedClients(), { seed: 1, isShort: true }),
+  playSeed(t, interpretedClients(t), { seed: 1, isShort: true }),
 )
