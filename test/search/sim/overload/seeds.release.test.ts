@@ -1,4 +1,4 @@
-// The seeds of the overload simulation that run in CI.
+// The seeds of the overload simulation that the release tier runs. histories.slow.test.ts runs in CI.
 import t from 'tap'
 import { runOverloadSeed } from './run.ts'
 

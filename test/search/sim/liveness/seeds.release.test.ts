@@ -1,4 +1,4 @@
-// The seeds of the liveness simulation that run in CI.
+// The seeds of the liveness simulation that the release tier runs. histories.slow.test.ts runs in CI.
 import t from 'tap'
 import { SharedServers } from '../calls/servers.ts'
 import { runLivenessSeed } from './run.ts'
