@@ -288,8 +288,9 @@ export const suites = [
     part: 'faults',
     directory: 'search/drill/',
     search: 'test/search/drill/main.ts',
-    needs: [...[linux, latestRelease, postgresql, debian('nginx'), debian('haproxy')], ...[debian('python3'), python]],
+    needs: [postgresql],
     releaseNeeds: [
+      ...[linux, latestRelease, debian('nginx'), debian('haproxy'), debian('python3'), python],
       ...[goModules('test/clients/go/guide'), debian('gcc'), optional(debianLibraries(['libc6-dev']))],
       ...[javaClient, mavenPackages('holdfast-drill', 'test/search/drill/pom.xml')],
     ],

@@ -1,5 +1,4 @@
-// The seed of the deployment drill that the release tier plays. Unlike the seed of CI, it starts the replicas before
-// the new package is installed.
+// A whole seed of the deployment drill. Unlike the short seed, it starts the replicas before the new package is installed.
 import t from 'tap'
 import { prepareClients } from './clients.ts'
 import { playSeed } from './seed.ts'

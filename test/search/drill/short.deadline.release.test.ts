@@ -1,4 +1,5 @@
-// The seed of the deployment drill that CI plays. It omits Go and Java, whose builds and JVMs would take most of its time.
+// A short seed of the deployment drill, which installs the new package before the replicas start. It omits Go and Java,
+// whose builds and JVMs would take most of its time.
 import t from 'tap'
 import { interpretedClients } from './clients.ts'
 import { playSeed } from './seed.ts'
