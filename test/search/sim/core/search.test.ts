@@ -1,4 +1,4 @@
-// A few seconds of the search of the Raft core, and its histories. situations.slow.test.ts continues with further seeds.
+// A few seconds of the search of the Raft core, and its histories. situations.release.test.ts continues with further seeds.
 import t from 'tap'
 import { asIndex } from '../../../../src/base/ids.ts'
 import { checkVoterProof } from '../../../support/raft/checks.ts'
