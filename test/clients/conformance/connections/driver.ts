@@ -5,6 +5,7 @@ import type { Testbed } from '../cell.ts'
 import { connectionCases } from './cases.ts'
 import type { Case, TrustStore } from './cases.ts'
 import { createCertificates } from './certificates.ts'
+import { shortTimeoutCases } from './reconnection-cases.ts'
 import { Scene } from './scene.ts'
 import type { Stage } from './scene.ts'
 
@@ -32,9 +33,9 @@ const systemStore: Readonly<Record<string, TrustStore>> = { SSL_CERT_FILE: (caFi
 export async function runConnectionCases(t: Test, testbed: Testbed, subject: ConnectionSubject): Promise<void> {
   const { name, command, select = /./, trustStores = systemStore } = subject
   const certificates = await createCertificates(t)
-  const pending = Object.entries(connectionCases(trustStores, subject)).filter(([title]) => select.test(title))
-  t.ok(pending.length > 0, 'at least one case is selected')
-  const work = async (): Promise<void> => {
+  const selected = Object.entries(connectionCases(trustStores, subject)).filter(([title]) => select.test(title))
+  t.ok(selected.length > 0, 'at least one case is selected')
+  const work = async (pending: [string, Case][]): Promise<void> => {
     for (let next = pending.shift(); next !== undefined; next = pending.shift()) {
       const [title, play] = next
       // Errors quote the lock's name, so a title in it could match the expected message.
@@ -43,7 +44,9 @@ export async function runConnectionCases(t: Test, testbed: Testbed, subject: Con
       t.equal(failure, null, `${name} ${title}${reason}`)
     }
   }
-  await Promise.all(Array.from({ length: concurrency }, work))
+  await work(selected.filter(([title]) => title in shortTimeoutCases))
+  const others = selected.filter(([title]) => !(title in shortTimeoutCases))
+  await Promise.all(Array.from({ length: concurrency }, () => work(others)))
 }
 
 /** Resolves with the reason why the case failed, or with null. */

@@ -100,6 +100,10 @@ const handshakes: Cases = {
     await scene.renew()
     await scene.release()
   },
+}
+
+/** The driver runs these alone, because several processes that start at once can use up a call's whole timeout. */
+export const shortTimeoutCases: Cases = {
   async 'leaves an endpoint whose handshakes hang'(scene) {
     let frozen: TlsGateway | undefined
     for (const gateway of await useGateways(scene, 2))
@@ -199,6 +203,7 @@ export const reconnectionCases: Cases = Object.assign(
   {},
   busyHolders,
   handshakes,
+  shortTimeoutCases,
   rotation,
   slowKeyFileCase('unauthenticated'),
   slowKeyFileCase('forbidden'),
