@@ -242,11 +242,10 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     consumesSpace: true,
     leases: null,
   },
-  // These three commands read all multi-lock waiters, so each has an entry to itself.
   // A pause may use the reserves, because it is small, their number is bounded, and operators need it in an incident.
   pause: {
     apply: ({ state }, command) => pauseScope(state, command),
-    cost: entryCostMax,
+    cost: entryCostMax / 4,
     owner: null,
     isStamped: true,
     consumesSpace: false,
@@ -254,7 +253,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
   },
   resume: {
     apply: resumeScope,
-    cost: entryCostMax,
+    cost: entryCostMax / 4,
     owner: null,
     isStamped: true,
     consumesSpace: false,
@@ -262,7 +261,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
   },
   shortenQuarantine: {
     apply: ({ state }, command) => shortenQuarantine(state, command),
-    cost: entryCostMax,
+    cost: entryCostMax / 4,
     owner: null,
     isStamped: false,
     consumesSpace: false,

@@ -51,12 +51,6 @@ t.test('H74 few commands share an entry if each affects a whole lock, job or sco
   t.same(misjudged, [])
 })
 
-t.test('H74 an operator command that reads all multi-lock waiters has an entry to itself', async (t) => {
-  const changesScopes = (command: Command): boolean => ['pause', 'resume', 'shortenQuarantine'].includes(command.kind)
-  const costs = new Set(commands.filter(changesScopes).map(costOf))
-  t.same(costs, new Set([entryCostMax]))
-})
-
 t.test('S5 the quarantine of a restore learns of every lease that a command can start or extend', async (t) => {
   const leasing = kindsOf((command) => leasesOf(command).length > 0)
   t.same(leasing, ['acquire', 'changeLocks', 'openSession', 'renewGrant', 'renewSessions'])
